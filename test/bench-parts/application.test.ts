@@ -26,6 +26,8 @@ function memoryStore(): Store {
       subscribers.push(onMessage)
       return async () => {}
     },
+    localCopy: async () => ({ get: (key) => values.get(key), close() {} }),
+    useForJobs: () => Promise.reject(new Error('jobs need a server')),
     expressStores: () => Promise.reject(new Error('the loads need no stores for Express')),
   }
 }
@@ -42,6 +44,7 @@ describe('a load', () => {
     ['writes', 'a lost write', () => ({ put: async () => {} })],
     ['writes', 'a key that does not expire', () => ({ remainingMs: async () => undefined })],
     ['reads', 'the value of another key', (store) => ({ get: () => store.get('key/0') })],
+    ['mirror', 'a stale copy', () => ({ localCopy: async () => ({ get: () => '', close() {} }) })],
     ['counter', 'a lost increment', () => ({ get: async () => '191' })],
     [
       'counter',

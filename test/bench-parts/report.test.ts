@@ -63,7 +63,11 @@ describe('the report', () => {
       ofApplication('app-writes', [10], [40], [20], [80]),
       ofApplication('app-reads', [7], [8], [], []),
       ofApplication('app-messages', [10], [30], [], [5]),
+      ofApplication('app-mirror', [100], [100], [], [4], [], [200]),
     ])['benchmarks.md']
+    expect(page).toContain('| Reads from a mirror | A `Map` | 200/s | 0.5× (one run) |')
+    expect(page).toContain('| Plain Redis | 20×: met | against a `Map`, 1×: missed |')
+    expect(page).toContain('| Reads | Durable Redis | 0.6×: not measured |')
     expect(page).toContain('| 10/s | 40/s | 20/s | 80/s | 0.5× (one run) | 2× (one run) |')
     expect(page).toContain('| Reads | 7/s | 8/s |  |  |  |  |')
     expect(page).toContain('| Reads | 3 / 9 | 3 / 9 |  |  |')

@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { availableParallelism, cpus, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
+import { findPostgres } from './application/postgres-server.ts'
 import { findRedis } from './application/redis-servers.ts'
 import { isRedis } from './application/side-names.ts'
 import { otherCpuUs } from './cluster/counters.ts'
@@ -15,7 +16,7 @@ import { messageOf } from './errors.ts'
 import { APPLICATION_MEASURES } from './measures/application.ts'
 import { type ApplicationOptions, Bench, type Measure } from './measures/bench.ts'
 import { DOCS, HELP, type Plan, readPlan } from './plan.ts'
-import { cpuTable, type Measured, rateTable } from './report/application.ts'
+import { cpuTable, type Measured, rateTable, targetTable } from './report/application.ts'
 import { readResults, updateReport } from './report/files.ts'
 import { describeRow } from './report/format.ts'
 import { type Result, rowsOf } from './results.ts'
@@ -66,11 +67,31 @@ function applicationOf({ against, sides, tuning, measures }: Plan): ApplicationO
   return alone
 }
 
+const usesPostgres = ({ name }: Measure) => name === 'app-jobs'
+
+function withPostgres(
+  options: ApplicationOptions,
+  { against, measures }: Plan,
+): ApplicationOptions {
+  if (against === 'etcd' && options.sides.includes('postgres') && measures.some(usesPostgres)) {
+    const postgres = findPostgres(process.env)
+    if (postgres !== undefined) return { ...options, postgres }
+    console.log(
+      "no postgres on the PATH or in POSTGRES: BullMQ's PostgreSQL backend is not measured",
+    )
+  }
+  return { ...options, sides: options.sides.filter((side) => side !== 'postgres') }
+}
+
 function describeSystems(measure: Measure, { systems, application }: Bench): readonly string[] {
   const descriptions = systems.map(({ description }) => description)
   if (!isOfApplication(measure)) return descriptions
-  const { redis } = application
-  return [descriptions[0]!, ...(redis === undefined ? [] : [`Redis ${redis.version}`])]
+  const { redis, postgres } = application
+  return [
+    descriptions[0]!,
+    ...(redis === undefined ? [] : [`Redis ${redis.version}`]),
+    ...(usesPostgres(measure) ? [`PostgreSQL ${postgres?.version ?? 'did not run'}`] : []),
+  ]
 }
 
 async function takeMeasure(measure: Measure, bench: Bench): Promise<Result> {
@@ -104,7 +125,7 @@ async function run(plan: Plan): Promise<boolean> {
   // A damaged results file is reported before any time is spent.
   if (out !== undefined) readResults(out)
   const systems = systemsOf(plan)
-  const application = applicationOf(plan)
+  const application = withPostgres(applicationOf(plan), plan)
   const workspace = new Workspace().removeAtExit()
   // Node.js writes a profile only when it exits normally.
   const stopSignal = plan.tuning.nodeFlags.length > 0 ? 'SIGTERM' : 'SIGKILL'
@@ -127,7 +148,7 @@ async function run(plan: Plan): Promise<boolean> {
     }
   }
   if (ofApplication.length > 0)
-    console.log(`\n${rateTable(ofApplication)}\n\n${cpuTable(ofApplication)}`)
+    for (const table of [rateTable, cpuTable, targetTable]) console.log(`\n${table(ofApplication)}`)
   if (failed.length > 0) console.error(`\nrepeat the failed measures with ONLY=${failed.join(',')}`)
   return failed.length === 0
 }

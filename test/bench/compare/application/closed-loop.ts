@@ -6,6 +6,15 @@ import { IN_FLIGHT, type Timed } from './protocol.ts'
 /** `step` counts the earlier calls of the lane. */
 export type Call = (lane: number, step: number) => Promise<void>
 
+export interface Load {
+  readonly call: Call
+  /** Replaces the usual closed loop over `call`. */
+  run?(seconds: number): Promise<Timed>
+  /** Throws WrongResult unless the store has what the acknowledged calls wrote. */
+  check(): Promise<void>
+  close?(): Promise<void>
+}
+
 /** A failed call spoils the run. The loop ends only when no call is in flight any more. */
 export async function closedLoop(
   call: Call,

@@ -1,16 +1,19 @@
 // Defines the messages between the benchmark and its programs, which are separate processes.
 
+import type { SideName } from './side-names.ts'
+
 export const IN_FLIGHT = 64
 export const VALUE_BYTES = 200
 export const SUBSCRIBERS = 30
 
-export type LoadName = 'writes' | 'reads' | 'counter' | 'messages'
+export type LoadName = 'writes' | 'reads' | 'counter' | 'messages' | 'mirror' | 'jobs'
 
 /** The store that a program opens. An embedded member's settings are the program's arguments. */
 export type StoreSettings =
   | { readonly type: 'embedded' }
   | { readonly type: 'connect'; readonly url: string }
-  | { readonly type: 'redis'; readonly port: number; readonly isDurable: boolean }
+  | { readonly type: 'redis'; readonly port: number; readonly side: SideName }
+  | { readonly type: 'postgres'; readonly port: number }
 
 export interface Timed {
   readonly calls: number

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { freePorts } from '../../../support/free-ports.ts'
 import { findProgram } from '../cluster/systems.ts'
-import type { Bench, RedisServer } from '../measures/bench.ts'
+import type { Bench, ServerProgram } from '../measures/bench.ts'
 
 const START_MS_MAX = 60_000
 const POLL_MS = 50
@@ -21,7 +21,7 @@ const DURABLE = [
 ].flat()
 
 /** Returns the program that REDIS_SERVER names, or else the one on the PATH, if there is one. */
-export function findRedis(environment: NodeJS.ProcessEnv): RedisServer | undefined {
+export function findRedis(environment: NodeJS.ProcessEnv): ServerProgram | undefined {
   const program = findProgram(environment, { name: 'redis-server', variable: 'REDIS_SERVER' })
   if (program === undefined) return undefined
   const output = execFileSync(program, ['--version'], { encoding: 'utf8', timeout: 30_000 })
@@ -55,12 +55,12 @@ export async function startRedis(
   return { port: primary, servers }
 }
 
-async function untilLogged(server: ChildProcess, log: string): Promise<void> {
+export async function untilLogged(server: ChildProcess, log: string): Promise<void> {
   for (let waitedMs = 0; ; waitedMs += POLL_MS) {
     const text = readFileSync(log, { encoding: 'utf8', flag: 'a+' })
-    if (text.includes('Ready to accept connections')) return
+    if (/ready to accept connections/i.test(text)) return
     if (server.exitCode !== null || waitedMs > START_MS_MAX)
-      throw new Error(`redis-server did not start:\n${text.slice(-2000)}`)
+      throw new Error(`${server.spawnfile} did not start:\n${text.slice(-2000)}`)
     await sleep(POLL_MS)
   }
 }

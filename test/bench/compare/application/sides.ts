@@ -7,6 +7,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import type { System } from '../cluster/systems.ts'
 import type { Bench } from '../measures/bench.ts'
 import type { Side } from '../turns.ts'
+import { startPostgres } from './postgres-server.ts'
 import type { StoreSettings } from './protocol.ts'
 import { startRedis } from './redis-servers.ts'
 import { ask, PROGRAM } from './remote-program.ts'
@@ -26,6 +27,7 @@ export interface ProgramSide extends Side {
 export function startSide(bench: Bench, name: SideName, count: 1 | 3): Promise<ProgramSide> {
   if (name === 'connect') return startConnected(bench, count)
   if (name === 'embedded') return startEmbedded(bench, count)
+  if (name === 'postgres') return startOnPostgres(bench)
   return startOnRedis(bench, name, count)
 }
 
@@ -88,12 +90,19 @@ async function startEmbedded(bench: Bench, count: number): Promise<ProgramSide> 
   return { system, programs, processes, cluster }
 }
 
+/** PostgreSQL's processes for connections come and go, so their CPU time is not counted. */
+async function startOnPostgres(bench: Bench): Promise<ProgramSide> {
+  const { port, server } = await startPostgres(bench)
+  const program = await startProgram(bench, { type: 'postgres', port })
+  return { system: { name: 'postgres' }, programs: [program], processes: [program, server] }
+}
+
 async function startOnRedis(bench: Bench, name: SideName, count: number): Promise<ProgramSide> {
   const isDurable = name === 'durable'
   const { program } = bench.application.redis!
   const { port, servers } = await startRedis(bench, { program, isDurable })
   const programs = await Promise.all(
-    Array.from({ length: count }, () => startProgram(bench, { type: 'redis', port, isDurable })),
+    Array.from({ length: count }, () => startProgram(bench, { type: 'redis', port, side: name })),
   )
   return { system: { name }, programs, processes: [...programs, ...servers] }
 }

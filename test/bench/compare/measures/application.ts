@@ -3,7 +3,7 @@
 import { freePorts } from '../../../support/free-ports.ts'
 import { IN_FLIGHT, type LoadName, SUBSCRIBERS, type Timed } from '../application/protocol.ts'
 import { ask } from '../application/remote-program.ts'
-import { SIDE_NAMES, type SideName } from '../application/side-names.ts'
+import { MAIN_SIDES, SIDE_NAMES, type SideName } from '../application/side-names.ts'
 import { type ProgramSide, startSide } from '../application/sides.ts'
 import { Visitors } from '../application/visitors.ts'
 import { checkNoElection, currentStatuses } from '../cluster/checks.ts'
@@ -25,6 +25,7 @@ interface Experiment {
   readonly name: string
   readonly title: string
   readonly sides?: readonly SideName[]
+  readonly target: NonNullable<Measure['target']>
   readonly programCount: 1 | 3
   /** Sets a side up once, and returns a function that prepares each of its runs. */
   setUp(side: ProgramSide, bench: Bench): Promise<() => Promise<Run>>
@@ -58,9 +59,10 @@ async function observe(side: ProgramSide, run: Run, seconds: number): Promise<Sa
 }
 
 function measureOf(experiment: Experiment): Measure {
-  const { name, title, sides: possible = SIDE_NAMES } = experiment
+  const { name, title, target, sides: possible = MAIN_SIDES } = experiment
   return {
     name,
+    target,
     minutes: 2 * possible.length,
     figures: {
       perSecond: { title, unit: '/s' },
@@ -85,10 +87,11 @@ function measureOf(experiment: Experiment): Measure {
   }
 }
 
-function oneProgram(name: LoadName, title: string): Experiment {
+function oneProgram(name: LoadName, title: string, target: Experiment['target']): Experiment {
   return {
     name: `app-${name}`,
     title,
+    target,
     programCount: 1,
     setUp({ programs }, bench) {
       const program = programs[0]!
@@ -107,6 +110,7 @@ function oneProgram(name: LoadName, title: string): Experiment {
 const EXPRESS: Experiment = {
   name: 'app-express',
   title: 'Express with sessions and a rate limit',
+  target: { must: 0.9, aim: 1.5 },
   programCount: 3,
   async setUp({ programs }, bench) {
     const ports = await freePorts(programs.length)
@@ -121,14 +125,26 @@ const EXPRESS: Experiment = {
 }
 
 const EXPERIMENTS: readonly Experiment[] = [
-  oneProgram('writes', 'Writes with a time to live'),
-  oneProgram('reads', 'Reads'),
-  oneProgram('counter', 'Increments of one key'),
+  oneProgram('writes', 'Writes with a time to live', { must: 0.7, aim: 2 }),
+  oneProgram('reads', 'Reads', { must: 0.6, aim: 1 }),
+  oneProgram('counter', 'Increments of one key', { must: 0.7, aim: 2 }),
   EXPRESS,
   // Redis stores no messages, so it has no durable variant of them.
   {
-    ...oneProgram('messages', `Messages to ${SUBSCRIBERS} subscribers`),
+    ...oneProgram('messages', `Messages to ${SUBSCRIBERS} subscribers`, {
+      must: 0.7,
+      aim: 1.5,
+      rival: 'plain',
+    }),
     sides: ['connect', 'embedded', 'plain'],
+  },
+  {
+    ...oneProgram('mirror', 'Reads from a mirror', { must: 20, aim: 'map', rival: 'plain' }),
+    sides: ['connect', 'embedded', 'plain', 'cached', 'map'],
+  },
+  {
+    ...oneProgram('jobs', 'BullMQ jobs added and completed', { must: 0.7, aim: 2 }),
+    sides: [...MAIN_SIDES, 'postgres'],
   },
 ]
 

@@ -22,10 +22,16 @@ export interface Measure {
   /** The approximate duration on two cores at the default settings. */
   readonly minutes: number
   readonly figures: Figures
+  /** The project's minimum and aim for the ratio of `connect` to `rival`, or else durable Redis. */
+  readonly target?: {
+    readonly must: number
+    readonly aim: number | 'map'
+    readonly rival?: 'plain'
+  }
   run(bench: Bench): Promise<Samples>
 }
 
-export interface RedisServer {
+export interface ServerProgram {
   readonly program: string
   readonly version: string
 }
@@ -33,7 +39,8 @@ export interface RedisServer {
 export interface ApplicationOptions {
   readonly sides: readonly SideName[]
   /** It is present if one of the sides needs it. */
-  readonly redis: RedisServer | undefined
+  readonly redis: ServerProgram | undefined
+  readonly postgres?: ServerProgram | undefined
   readonly nodeFlags: readonly string[]
 }
 

@@ -1,6 +1,12 @@
 // Generates the part of docs/benchmarks.md that compares the library with Redis.
 
-import { SIDE_NAMES, SIDE_TITLES, type SideName } from '../application/side-names.ts'
+import {
+  EXTRA_SIDES,
+  MAIN_SIDES,
+  SIDE_NAMES,
+  SIDE_TITLES,
+  type SideName,
+} from '../application/side-names.ts'
 import { APPLICATION_MEASURES } from '../measures/application.ts'
 import type { Measure } from '../measures/bench.ts'
 import { type Result, type Row, rowsOf } from '../results.ts'
@@ -37,13 +43,18 @@ const METHOD = `* **Programs.** One Node.js program keeps 64 calls in flight, wi
   About 1,000 users send requests over 64 connections.
 * **Messages.** The publisher and the subscribers are in one program. Each subscriber has its own connection, except with an
   embedded member. A call ends when all subscribers have its message.
+* **Mirror.** One loop reads all keys from [a mirror](mirrors.md), node-redis' filled cache or a \`Map\`, and then yields to the event
+  loop. Plain Redis gets 64 reads in flight. None of these reads is linearizable, and nothing is written meanwhile.
+* **Jobs.** One program has 64 calls of \`add\` in flight, and 3 workers with a concurrency of 32 that do nothing but complete and
+  remove the jobs. At most 1,024 jobs are unfinished, and a run ends with its last one. On durable Redis, each script counts as a
+  write. PostgreSQL is one server with its defaults, so it fsyncs but does not replicate.
 * **Runs.** After a warm-up, the sides run in one order and then in the reverse order. Each such round counts as a pair.
 * **Checks.** Every read, response and message is compared with what it must be, and a sample of the writes is read back. Counters
   and rate limits must be exact, every \`WAITAOF\` must report both fsyncs, and all members must end with the same hash.
   A run with an election or a failed call is repeated.`
 
 const OURS = ['connect', 'embedded'] as const
-const TITLES = SIDE_NAMES.map((name) => SIDE_TITLES[name])
+const TITLES = MAIN_SIDES.map((name) => SIDE_TITLES[name])
 
 /** Returns the rate, the event loop's time and all CPU time, or nothing if a side did not run. */
 function rowsFor({ measure, result }: Measured, ...names: readonly SideName[]): readonly Row[] {
@@ -59,7 +70,7 @@ const rivalOf = (each: Measured) => (rowsFor(each, 'durable').length > 0 ? 'dura
 export function rateTable(measured: readonly Measured[]): string {
   const head = ['Load', ...TITLES, ...OURS.map((name) => `${SIDE_TITLES[name]} / Redis`)]
   const body = measured.map((each) => {
-    const rates = SIDE_NAMES.map((name) => rowsFor(each, name).slice(0, 1).flatMap(formatMedians))
+    const rates = MAIN_SIDES.map((name) => rowsFor(each, name).slice(0, 1).flatMap(formatMedians))
     const ratios = OURS.map((name) => {
       const [row] = rowsFor(each, name, rivalOf(each))
       if (row === undefined) return ''
@@ -67,12 +78,44 @@ export function rateTable(measured: readonly Measured[]): string {
     })
     return [titleOf(each), ...rates.map(([rate = '']) => rate), ...ratios]
   })
-  return markdownTable(head, body)
+  const others = measured.flatMap((each) =>
+    EXTRA_SIDES.flatMap((name) => {
+      const [row] = rowsFor(each, 'connect', name)
+      if (row === undefined) return []
+      return [
+        [
+          titleOf(each),
+          SIDE_TITLES[name],
+          formatMedians({ ...row, medians: [row.medians[1]!] }).join(''),
+          formatRatio(row),
+        ],
+      ]
+    }),
+  )
+  const beside = markdownTable(
+    ['Load', 'Alternative', 'Its rate', '`connect` / alternative'],
+    others,
+  )
+  return markdownTable(head, body) + (others.length === 0 ? '' : `\n\n${beside}`)
+}
+
+export function targetTable(measured: readonly Measured[]): string {
+  const body = measured.map((each) => {
+    const { must, aim, rival = 'durable' } = each.measure.target!
+    const verdict = (side: SideName, target: number) => {
+      const ratio = rowsFor(each, 'connect', side)[0]?.ratio?.median
+      if (ratio === undefined) return `${target}×: not measured`
+      return `${target}×: ${ratio >= target ? 'met' : 'missed'}`
+    }
+    const aimed = aim === 'map' ? `against a \`Map\`, ${verdict('map', 1)}` : verdict(rival, aim)
+    return [titleOf(each), SIDE_TITLES[rival], verdict(rival, must), aimed]
+  })
+  return markdownTable(["The project's targets for `connect`", 'Against', 'Minimum', 'Aim'], body)
 }
 
 export function cpuTable(measured: readonly Measured[]): string {
   const body = measured.map((each) => {
-    const costs = SIDE_NAMES.map((name) => rowsFor(each, name).slice(1))
+    const costs = MAIN_SIDES.map((name) => rowsFor(each, name).slice(1))
     const cells = costs.map((rows) => rows.map(({ medians }) => formatNumber(medians[0]!)))
     return [titleOf(each), ...cells.map((cell) => cell.join(' / '))]
   })
@@ -105,8 +148,10 @@ ${PROMISES}
 
 ${rateTable(measured)}
 
-Rates are medians. The last two columns give the median and range of the ratios within a pair, against durable Redis unless they
+Rates are medians. The ratio columns give the median and range of the ratios within a pair, against durable Redis unless they
 say otherwise. Above 1, raftbase is ahead.
+
+${targetTable(measured)}
 
 ${cpuTable(measured)}
 

@@ -60,7 +60,7 @@ within 0.13 s and 99% within 0.69 s.`
 const COMMANDS = `\`\`\`sh
 make bench                                    # every measure, in about two hours
 make bench ONLY=puts-4k,mix                   # replaces these results and keeps the others
-make bench ONLY=app                           # the library beside Redis, in about 40 minutes
+make bench ONLY=app                           # the library beside Redis, in about an hour
 make bench ONLY=app-reads PAIRS=3 SECONDS=5   # one of its loads, in short runs
 npx node test/bench/compare/main.ts --help    # lists the measures and the flags for tuning
 \`\`\`
@@ -70,7 +70,7 @@ without any, raftbase is measured alone. \`TMPDIR\` must be on a disk. Allow 24 
 largest store.
 
 The \`app\` measures need only \`redis-server\` 7.2 or later, on the PATH or in \`REDIS_SERVER\`. conda-forge has a package of that
-name. Without it, the library is measured alone.
+name. Without it, the library is measured alone. \`app-jobs\` also uses \`postgres\` if it is on the PATH or in \`POSTGRES\`.
 
 \`make bench-parts\` measures individual parts, such as the log, the key space, peer links, an embedded member and the
 operator, and \`npx node test/bench/NAME.ts\` runs one of those benchmarks. The decisions on

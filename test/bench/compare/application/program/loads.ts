@@ -2,20 +2,14 @@
 // gets a new load, so a spoiled run leaves nothing that the next one relies on.
 
 import { randomUUID } from 'node:crypto'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { WrongResult } from '../../errors.ts'
-import { type Call, closedLoop } from '../closed-loop.ts'
+import { type Call, closedLoop, type Load } from '../closed-loop.ts'
 import { IN_FLIGHT, type LoadName, SUBSCRIBERS, VALUE_BYTES } from '../protocol.ts'
 import type { Store } from './store.ts'
 
 const TTL_SECONDS = 1800
 const READ_BACK_KEYS = 200
-
-export interface Load {
-  readonly call: Call
-  /** Throws WrongResult unless the store has what the acknowledged calls wrote. */
-  check(): Promise<void>
-  close?(): Promise<void>
-}
 
 const newId = () => randomUUID().slice(0, 8)
 const valueOf = (text: string) => text.padEnd(VALUE_BYTES, '.')
@@ -51,16 +45,41 @@ function writes(store: Store, keyCount: number) {
   return { keys, values, call, check }
 }
 
-async function reads(store: Store, keyCount: number): Promise<Load> {
+async function reads(store: Store, keyCount: number) {
   const { keys, values, call: write, check } = writes(store, keyCount)
   await closedLoop(write, { steps: Math.ceil(keyCount / IN_FLIGHT) })
   return {
-    async call(lane, step) {
+    keys,
+    values,
+    async call(lane: number, step: number) {
       const i = keyIndex(keyCount, lane, step)
       expectSame(keys[i]!, await store.get(keys[i]!), values[i])
     },
     check,
   }
+}
+
+/** Reads from memory never wait, so one loop makes them, and yields after each pass over the keys. */
+async function mirror(store: Store, keyCount: number): Promise<Load> {
+  const { keys, values, ...remote } = await reads(store, keyCount)
+  const copy = await store.localCopy('key/')
+  if (copy === undefined) return remote
+  const call = async () => {
+    for (let i = 0; i < keyCount; i++) {
+      const found = copy.get(keys[i]!)
+      expectSame(keys[i]!, typeof found === 'object' ? await found : found, values[i])
+    }
+    await nextTurn()
+  }
+  // The first pass fills a cache.
+  await call()
+  const run = async (seconds: number) => {
+    const startMs = performance.now()
+    let calls = 0
+    for (; performance.now() - startMs < 1000 * seconds; calls += keyCount) await call()
+    return { calls, seconds: (performance.now() - startMs) / 1000 }
+  }
+  return { call, run, check: remote.check, close: async () => copy.close() }
 }
 
 function counter(store: Store): Load {
@@ -125,4 +144,6 @@ export const LOADS: Record<LoadName, (store: Store, keyCount: number) => Load | 
   reads,
   counter,
   messages,
+  mirror,
+  jobs: async (store) => (await import('./jobs.ts')).jobs(await store.useForJobs()),
 }

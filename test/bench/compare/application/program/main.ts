@@ -2,31 +2,43 @@
 // it needs.
 
 import { messageOf, SpoiledRun, WrongResult } from '../../errors.ts'
-import { closedLoop } from '../closed-loop.ts'
+import { closedLoop, type Load } from '../closed-loop.ts'
 import type { Commands, Reply, Request, StoreSettings } from '../protocol.ts'
-import { type Load, LOADS } from './loads.ts'
+import { LOADS } from './loads.ts'
 import { connectedStore, embeddedStore } from './raftbase-store.ts'
 import type { Store } from './store.ts'
 
-async function openStore(settings: StoreSettings): Promise<Store> {
+async function openStore(settings: Exclude<StoreSettings, { type: 'postgres' }>): Promise<Store> {
   if (settings.type === 'embedded') return embeddedStore(process.argv.slice(2))
   if (settings.type === 'connect') return connectedStore(settings.url)
   return (await import('./redis-store.ts')).redisStore(settings)
 }
 
+/** PostgreSQL takes no other load. */
+async function jobsOnPostgres(port: number): Promise<Load> {
+  const { createPostgresBackend, setDefaultBackendFactory } = await import('bullmq')
+  setDefaultBackendFactory(createPostgresBackend)
+  const connection = { host: '127.0.0.1', port, user: 'postgres', migrate: true }
+  return (await import('./jobs.ts')).jobs(connection)
+}
+
 let store: Store
+let postgresPort: number | undefined
 let load: Load | undefined
 
 const commands: Commands = {
   async open(settings) {
-    store = await openStore(settings)
+    if (settings.type === 'postgres') postgresPort = settings.port
+    else store = await openStore(settings)
   },
   async prepare({ name, keyCount }) {
     await load?.close?.()
     load = undefined
-    load = await LOADS[name](store, keyCount)
+    load = await (postgresPort === undefined
+      ? LOADS[name](store, keyCount)
+      : jobsOnPostgres(postgresPort))
   },
-  run: (seconds) => closedLoop(load!.call, { seconds }),
+  run: (seconds) => load!.run?.(seconds) ?? closedLoop(load!.call, { seconds }),
   check: () => load!.check(),
   listen: async (port) => (await import('./web-application.ts')).listen(store, port),
 }

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import type * as Jobs from '../../../../../member/src/sdk/adapters/bullmq/bullmq.ts'
 import type * as RateLimit from '../../../../../member/src/sdk/adapters/rate-limit/rate-limit.ts'
 import type * as Session from '../../../../../member/src/sdk/adapters/session/session.ts'
 import type * as Library from '../../../../../member/src/sdk/index.ts'
@@ -39,7 +40,18 @@ export async function embeddedStore(args: readonly string[]): Promise<Store> {
 /** With `connectAgain`, each subscriber has its own connection, as it does with Redis. */
 function storeOf(cluster: Library.Cluster, connectAgain?: () => Library.ConnectedCluster): Store {
   const { kv } = cluster
+  let backend: ReturnType<typeof Jobs.createBackend> | undefined
   return {
+    async localCopy(prefix) {
+      const mirror = await cluster.mirror({ prefix })
+      return { get: (key) => mirror.get(key).value, close: () => mirror.close() }
+    },
+    async useForJobs() {
+      const { setDefaultBackendFactory } = await import('bullmq')
+      backend ??= (await load<typeof Jobs>('bullmq')).createBackend(cluster)
+      setDefaultBackendFactory(backend)
+      return {}
+    },
     put: (key, value, ttlSeconds) => kv.put(key, value, { ttlSeconds }),
     get: async (key) => (await kv.get(key)).value,
     increment: async (key) => (await kv.increment(key)).value,

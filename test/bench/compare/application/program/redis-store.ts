@@ -2,8 +2,9 @@
 
 import { Redis } from 'ioredis'
 import type { RedisReply } from 'rate-limit-redis'
+import type { SideName } from '../side-names.ts'
 import { DurableWrites } from './durable-writes.ts'
-import type { Store } from './store.ts'
+import type { LocalCopy, Store } from './store.ts'
 
 const WAIT_MS_MAX = 10_000
 
@@ -20,7 +21,36 @@ async function waitForFsync(client: Redis): Promise<unknown> {
   return reply
 }
 
-export function redisStore({ port, isDurable }: { port: number; isDurable: boolean }): Store {
+async function clientSideCache(port: number): Promise<LocalCopy> {
+  const { createClient } = await import('redis')
+  const socket = { host: '127.0.0.1', port }
+  const client = await createClient({ socket, RESP: 3, clientSideCache: {} }).connect()
+  return { get: (key) => client.get(key), close: () => client.destroy() }
+}
+
+async function mapOf(client: Redis, prefix: string): Promise<LocalCopy> {
+  const keys = await client.keys(`${prefix}*`)
+  const map = new Map((await client.mget(keys)).map((value, i) => [keys[i]!, value!]))
+  return { get: (key) => map.get(key), close() {} }
+}
+
+/** BullMQ writes through the scripts that it defines, and does not wait for replicas by itself. */
+function makeScriptsDurable(client: Redis): void {
+  const durable = new DurableWrites(() => waitForFsync(client))
+  const define = client.defineCommand.bind(client)
+  client.defineCommand = (name, definition) => {
+    define(name, definition)
+    const script = Reflect.get(client, name) as (...args: unknown[]) => Promise<unknown>
+    Reflect.set(client, name, function (this: { isPipeline?: boolean }, ...args: unknown[]) {
+      const send = () => script.apply(this, args)
+      // Automatic pipelining calls this function again, on its pipeline.
+      return this.isPipeline === true ? send() : durable.write(send)
+    })
+  }
+}
+
+export function redisStore({ port, side }: { port: number; side: SideName }): Store {
+  const isDurable = side === 'durable'
   const open = () => new Redis({ host: '127.0.0.1', port, enableAutoPipelining: true })
   const writer = open()
   // Reads have their own connection, so that they do not wait behind WAITAOF.
@@ -31,7 +61,18 @@ export function redisStore({ port, isDurable }: { port: number; isDurable: boole
     write(() => writer.set(key, value, 'EX', ttlSeconds))
   const sendCommand = (command: string, ...args: string[]) =>
     write(() => writer.call(command, ...args) as Promise<RedisReply>)
+  let forJobs: Redis | undefined
   return {
+    async localCopy(prefix) {
+      if (side === 'cached') return clientSideCache(port)
+      return side === 'map' ? mapOf(reader, prefix) : undefined
+    },
+    async useForJobs() {
+      if (forJobs !== undefined) return forJobs
+      forJobs = writer.duplicate({ maxRetriesPerRequest: null })
+      if (isDurable) makeScriptsDurable(forJobs)
+      return forJobs
+    },
     put,
     get: async (key) => (await reader.get(key)) ?? undefined,
     increment: (key) => write(() => writer.incr(key)),

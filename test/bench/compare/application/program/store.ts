@@ -1,9 +1,20 @@
 // Defines what the loads and the Express application need from raftbase or Redis.
 
+import type { ConnectionOptions } from 'bullmq'
 import type { Store as LimitStore } from 'express-rate-limit'
 import type { Store as SessionStore } from 'express-session'
 
+/** Reads from the program's own memory. */
+export interface LocalCopy {
+  get(key: string): string | undefined | Promise<string | null>
+  close(): void
+}
+
 export interface Store {
+  /** Returns undefined if the store keeps nothing in the program. */
+  localCopy(prefix: string): Promise<LocalCopy | undefined>
+  /** Makes BullMQ use this store, and returns its `connection` option. */
+  useForJobs(): Promise<ConnectionOptions>
   put(key: string, value: string, ttlSeconds: number): Promise<unknown>
   get(key: string): Promise<string | undefined>
   increment(key: string): Promise<number>
