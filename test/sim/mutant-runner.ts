@@ -8,6 +8,7 @@ import { Platform } from './discovery/platform.ts'
 import { SCENARIOS } from './discovery/scenarios.ts'
 import type { Mutant, MutantConditions } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'
+import { runOrderedCalls } from './ordered-calls.ts'
 import { runPartitionOwners } from './partition-owners.ts'
 import { type Plan, planOf } from '../../member/src/simulator/plan.ts'
 import { checkProgress } from './progress.ts'
@@ -93,6 +94,9 @@ async function run(mutant: Mutant, seed: number): Promise<RunFailure | undefined
   if (isTransport === true) return (await runSeed(seed)).failure
   if (mutant.isPartitions === true) {
     return runPartitionOwners(seed).then(() => undefined, describeFailure)
+  }
+  if (mutant.isOrderedCalls === true) {
+    return runOrderedCalls(seed).then(() => undefined, describeFailure)
   }
   if (mutant.progress !== undefined) {
     return checkProgress(mutant.progress, seed).then(() => undefined, describeFailure)

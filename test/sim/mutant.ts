@@ -37,6 +37,8 @@ export interface Mutant {
   readonly isTransport?: boolean
   /** True if the mutant runs against the programs of partition-owners.ts. */
   readonly isPartitions?: boolean
+  /** True if the mutant runs against the programs of ordered-calls.ts. */
+  readonly isOrderedCalls?: boolean
   /** The mutant runs against the programs of progress.ts, with this fault. */
   readonly progress?: FaultName
   /** The mutant runs this scenario of discovery. */

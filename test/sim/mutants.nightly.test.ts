@@ -68,6 +68,7 @@ const CONTROLS = [
   MUTANTS.find(({ limits }) => limits !== undefined)!,
   MUTANTS.find(({ isTransport }) => isTransport === true)!,
   MUTANTS.find(({ isPartitions }) => isPartitions === true)!,
+  MUTANTS.find(({ isOrderedCalls }) => isOrderedCalls === true)!,
   MUTANTS.find(({ progress }) => progress !== undefined)!,
   MUTANTS.find(({ discovery }) => discovery !== undefined)!,
   MUTANTS.find(({ batchRule }) => batchRule !== undefined)!,

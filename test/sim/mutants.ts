@@ -11,6 +11,7 @@ import { KEY_SPACE_MUTANTS } from './key-space-mutants.ts'
 import { LEASE_MUTANTS } from './lease-mutants.ts'
 import { LOST_DISK_MUTANTS } from './lost-disk-mutants.ts'
 import type { Mutant } from './mutant.ts'
+import { ORDERED_CALL_MUTANTS } from './ordered-call-mutants.ts'
 import { PARTITION_MUTANTS } from './partition-mutants.ts'
 import { PROGRESS_MUTANTS } from './progress-mutants.ts'
 import { STRAIN_MUTANTS } from './strain-mutants.ts'
@@ -446,6 +447,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WATCH_MUTANTS,
   ...LOST_DISK_MUTANTS,
   ...STRAIN_MUTANTS,
+  ...ORDERED_CALL_MUTANTS,
   ...PARTITION_MUTANTS,
   ...PROGRESS_MUTANTS,
   ...DISCOVERY_MUTANTS,

@@ -180,6 +180,8 @@ class OrderedCalls {
       if (outcome === 'unknown') return
       story.push(`${name} ${step.key} ${step.value}${outcome === 'notApplied' ? ' (failed)' : ''}`)
       if (outcome === 'notApplied') continue
+      // A read of a forgotten session runs again, and may then see a later write of its batch.
+      if (name === 'get' && this.#forgets && outcomes.includes('unknown')) continue
       check('order', `the last of ${story.join(', ')}`, outcome.result, [
         OPERATIONS[name]!.expected(model, step),
       ])
