@@ -97,6 +97,7 @@ export const ORDERED_CALL_MUTANTS: readonly Mutant[] = [
     what: 'a member loads no results from its snapshot',
     file: SESSIONS,
     from: 'for (const batch of batches) this.#keep(session, batch)',
+    caughtBy: [...COMMON.caughtBy, 'state-machine safety'],
     to: '',
   },
   {

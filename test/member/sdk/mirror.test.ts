@@ -27,6 +27,7 @@ const WRITES: readonly (readonly [string, (kv: Keys) => Promise<unknown>, string
   ['put', (kv) => kv.put('f/a', 2), 'f/a=2'],
   ['put with a TTL', (kv) => kv.put('f/a', 2, { ttlSeconds: 60 }), 'f/a=2'],
   ['compare-and-swap', (kv) => kv.put('f/', 2, { ifRevision: 0 }), 'f/=2 f/a=1'],
+  ['write', (kv) => kv.write([{ type: 'put', key: 'f/a', value: 2 }]), 'f/a=2'],
   ['increment', (kv) => kv.increment('f/a'), 'f/a=2'],
   ['delete', (kv) => kv.delete('f/a'), ''],
   ['delete of a wider prefix', (kv) => kv.delete({ prefix: 'f' }), ''],
@@ -41,7 +42,8 @@ test.each(WRITES)('a write resolves once the mirror shows it: %s', async (_, wri
   for (const [level, isLocked] of [
     [2, false],
     [3, false],
-    [3, true],
+    [4, false],
+    [4, true],
   ] as const) {
     const { program, kv, mirror } = await setUp({}, level)
     const run = (keys: Keys) => write(keys).then(() => shown(mirror))
@@ -89,6 +91,17 @@ test('a mirror is not current while its member serves no reads, although its wat
   program.intercept = (_method, send) => send()
   await program.pass(2000)
   expect(mirror.isCurrent).toBe(true)
+})
+
+test('a mirror reloads after the changes that it missed were compacted', async () => {
+  const { program, other, mirror } = await setUp()
+  program.messagesLeft = 0
+  await other.delete('f/a')
+  const { revision } = await other.put('f/b', 2)
+  program.member.apply({ type: 'compaction', revision })
+  program.disconnect()
+  await program.pass(1500)
+  expect([shown(mirror), mirror.isCurrent]).toEqual(['f/b=2', true])
 })
 
 test('a mirror goes back with a restored cluster, and shows the first write there', async () => {

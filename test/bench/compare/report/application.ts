@@ -38,7 +38,8 @@ const METHOD = `* **Programs.** One Node.js program keeps 64 calls in flight, wi
   one pipeline, and so do those that arrive while it is in flight. The pipeline ends with \`WAIT\` and one \`WAITAOF 1 1\`.
   Without \`WAIT\`, a replica often reports its fsync up to a second late. Reads have their own connection, and dumps are off.
 * **Express.** Three instances use express-session with rolling sessions and express-rate-limit, so each request makes one read and
-  two writes. The stores are [raftbase's adapters](adapters.md), or connect-redis and rate-limit-redis. connect-redis is version 8,
+  two writes on Redis. raftbase skips the write of a session whose deadline has barely moved.
+  The stores are [raftbase's adapters](adapters.md), or connect-redis and rate-limit-redis. connect-redis is version 8,
   which supports ioredis. The adapters' timeout is 10 seconds. Each instance has its own member or connects to a different one.
   About 1,000 users send requests over 64 connections.
 * **Messages.** The publisher and the subscribers are in one program. Each subscriber has its own connection, except with an
