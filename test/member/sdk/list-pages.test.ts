@@ -69,3 +69,16 @@ test.each<[string, Change, string[]]>([
   await expect(listBesideCompactions(change)).rejects.toMatchObject(error)
   expect(await listBesideCompactions(change, { compacted: 'continue' })).toEqual(keys)
 })
+
+test('a list continues after a key in either direction, and stays within its prefix', async () => {
+  const kv = await filled()
+  await Promise.all(['j', 'l'].map((key) => kv.put(key, 'x')))
+  for (const after of [undefined, '\0', 'a', 'k/0005', 'k/2000x', 'z']) {
+    const list = (reverse: boolean) =>
+      Array.fromAsync(kv.list({ prefix: 'k/', after, reverse }), ({ key }) => key)
+    expect(await list(false), `after ${after}`).toEqual(NAMES.filter((key) => key > (after ?? '')))
+    expect(await list(true), `before ${after}`).toEqual(
+      NAMES.filter((key) => key < (after ?? 'z')).toReversed(),
+    )
+  }
+})

@@ -8,7 +8,7 @@ import type { Connection } from './connection.ts'
 import { QueueClient } from './queue-client.ts'
 import { jobReadMethods, queueReadMethods } from './read-methods.ts'
 import { type EventId, eventsAfter, lastEventId } from './rules/events.ts'
-import { workerMethods } from './worker-methods.ts'
+import { lockMethods, workerMethods } from './worker-methods.ts'
 import { addMethods, changeMethods, removeMethods } from './write-methods.ts'
 
 interface Identity {
@@ -28,6 +28,7 @@ export function backendOf(connection: Connection, identity: Identity): IQueueBac
     changeMethods(client),
     removeMethods(client),
     workerMethods(client, options),
+    lockMethods(client, options),
     jobReadMethods(client),
     queueReadMethods(client),
   )

@@ -2,35 +2,24 @@
 
 import type { IQueueBackend, KeepJobs, MinimalJob, WorkerOptions } from 'bullmq'
 import { failureOf, finite, nextJobOf, retentionOf } from './convert.ts'
+import { Fetcher } from './fetcher.ts'
 import type { QueueClient } from './queue-client.ts'
-import { type Fetch, idleMsOf } from './rules/fetching.ts'
+import type { Fetch } from './rules/fetching.ts'
 import type { Finished, Texts } from './rules/records.ts'
-import { pause } from './store/host.ts'
 
-/** A worker repeats a failed fetch at once, so the failure is held back for this long. */
-const FAILED_FETCH_MS = 1000
-/** A worker that awaits a delayed job reads the wall clock at this interval, since that may jump. */
-const CLOCK_CHECK_MS = 250
+interface Ending {
+  readonly state: Finished
+  readonly texts: Texts
+  readonly token: string
+  readonly keep: boolean | number | KeepJobs | undefined
+  readonly fetchNext: boolean
+}
 
 export function workerMethods(client: QueueClient, options: Partial<WorkerOptions>) {
-  const { connection } = client
-  const fetchOf = (token: string, workerName = options.name): Fetch => {
-    const { lockDuration, limiter } = options
-    return { token, workerName, limiter, lockMs: finite(lockDuration) ?? 30_000 }
-  }
+  const fetcher = new Fetcher(client)
   const finish = async (
     { id = '', opts }: Pick<MinimalJob, 'id' | 'opts'>,
-    {
-      keep,
-      fetchNext,
-      ...rest
-    }: {
-      state: Finished
-      texts: Texts
-      token: string
-      keep: boolean | number | KeepJobs | undefined
-      fetchNext: boolean
-    },
+    { keep, fetchNext, ...rest }: Ending,
   ) => {
     const done = await client.run('finishJob', {
       id,
@@ -39,33 +28,15 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
       ),
       attempts: finite(opts.attempts) ?? 0,
       pointsMax: finite(options.metrics?.maxDataPoints),
-      next: fetchNext ? fetchOf(rest.token) : undefined,
+      next: fetchNext ? fetchOf(options, rest.token) : undefined,
       ...rest,
     })
     const hasNews = (done.job ?? done.limitedMs ?? done.dueMs) !== undefined
     return { finishedOn: done.finishedOn, result: hasNews ? nextJobOf(done) : [] }
   }
   return {
-    async waitForJob(seconds) {
-      const found = await client.waitFor((queue) => {
-        const idleMs = idleMsOf(queue)
-        if (idleMs <= 0) return { member: '0', score: 0 }
-        return idleMs === Infinity ? idleMs : Math.min(idleMs, CLOCK_CHECK_MS)
-      }, seconds * 1000)
-      // This score keeps a worker that is closing from taking one more job.
-      return connection.blocking.aborted ? { member: '0', score: Infinity } : (found ?? null)
-    },
-    async moveToActive(token, name) {
-      try {
-        const fetched = await client.run('fetchJob', fetchOf(token, name))
-        // An `add` of the same batch returns to its caller before the worker starts that job.
-        await new Promise((resolve) => process.nextTick(resolve))
-        return nextJobOf(fetched)
-      } catch (error) {
-        await pause(FAILED_FETCH_MS, connection.blocking)
-        throw error
-      }
-    },
+    waitForJob: (seconds) => fetcher.waitForJob(seconds * 1000),
+    moveToActive: async (token) => nextJobOf(await fetcher.fetch(fetchOf(options, token))),
     async moveToCompleted(job, value, keep, token, fetchNext) {
       const texts = { returnvalue: JSON.stringify(value) ?? 'null' }
       return finish(job, { state: 'completed', texts, keep, token, fetchNext })
@@ -86,7 +57,7 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
       token = '0',
       { skipAttempt, fieldsToUpdate, fetchNext } = {},
     ) {
-      const next = fetchNext === true ? fetchOf(token) : undefined
+      const next = fetchNext === true ? fetchOf(options, token) : undefined
       const attempt = { isAttempt: skipAttempt !== true, texts: failureOf(fieldsToUpdate) }
       const fetched = await client.run('delayJob', {
         id,
@@ -103,6 +74,11 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
     moveJobFromActiveToWait: (id, token = '0') => client.run('returnJob', { id, token }),
     retryJob: (id, lifo, token = '0', opts = {}) =>
       client.run('retryJob', { id, token, lifo, texts: failureOf(opts.fieldsToUpdate) }),
+  } satisfies Partial<IQueueBackend>
+}
+
+export function lockMethods(client: QueueClient, options: Partial<WorkerOptions>) {
+  return {
     moveStalledJobsToWait: () =>
       client.run('recoverStalled', {
         intervalMs: finite(options.stalledInterval) ?? 0,
@@ -121,4 +97,8 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
         lockMs: finite(duration) ?? 0,
       }),
   } satisfies Partial<IQueueBackend>
+}
+
+function fetchOf({ name, lockDuration, limiter }: Partial<WorkerOptions>, token: string): Fetch {
+  return { token, workerName: name, limiter, lockMs: finite(lockDuration) ?? 30_000 }
 }

@@ -45,7 +45,8 @@ export class Calls<Input, Output> {
       }
       const [number, sinceMs] = [++this.#lastNumber, this.#host.clock.monotonicMs()]
       this.#calls.set(number, { number, input, patience, resolve, reject, sinceMs })
-      this.#sweep ??= after(SWEEP_MS, () => this.#expire())
+      if (this.#sweep !== undefined) return
+      this.#sweep = after(SWEEP_MS, () => this.#expire())
     })
   }
 

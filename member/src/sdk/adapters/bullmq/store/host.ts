@@ -10,6 +10,7 @@ import { type Layout, layoutOf } from './layout.ts'
 
 // Programs test delayed jobs with fake timers, which must not stop the waits that Redis would do.
 const { setTimeout, clearTimeout, setImmediate } = timers
+const nextTick = process.nextTick.bind(process)
 
 const TRANSIENT: ReadonlySet<ErrorCode | undefined> = new Set<ErrorCode>([
   'NO_LEADER',
@@ -70,6 +71,10 @@ export function codeOf(error: unknown): ErrorCode | undefined {
 export function after(delayMs: number, callback: () => void): TimerHandle {
   const timer = setTimeout(callback, Math.min(Math.max(1, Math.ceil(delayMs)), 2 ** 31 - 1))
   return { cancel: () => clearTimeout(timer) }
+}
+
+export function endOfMicrotasks(): Promise<void> {
+  return new Promise((resolve) => nextTick(resolve))
 }
 
 export function endOfTurn(): Promise<void> {

@@ -1,6 +1,7 @@
 // Reads, follows and appends to the journal. An append is a compare-and-swap on the head, so each
 // entry was computed from exactly the entries before it. The watch only saves round trips.
 
+import { Buffer } from 'node:buffer'
 import { RaftbaseError } from '../../../../../../lib/errors.ts'
 import type { Change, Entry } from '../../../index.ts'
 import { codeOf, type Host, pause } from './host.ts'
@@ -29,6 +30,8 @@ export class Journal {
   #following: AbortController | undefined
   #loading: Promise<void> | undefined
   #isLoaded = false
+  /** The watch may deliver this program's last entry before the response does. */
+  #sent: Encoded | undefined
 
   constructor(host: Host, onRequest: (writer: string, json: string | undefined) => void) {
     this.#host = host
@@ -84,6 +87,7 @@ export class Journal {
     if (base.id !== this.head.id) return false
     const { kv, layout, call } = this.#host
     const key = layout.entries + numberKey(encoded.entry.position)
+    this.#sent = encoded
     try {
       const { revision } = await kv.write(
         [
@@ -109,7 +113,8 @@ export class Journal {
   /** Returns false if the entry is new, but does not follow the head. */
   #maybeAccept({ key, bytes, revision }: Entry): boolean {
     if (key <= this.#host.layout.entries + numberKey(this.head.position)) return true
-    const encoded = decodeEntry(bytes)
+    const sent = this.#sent
+    const encoded = sent && Buffer.compare(sent.value, bytes) === 0 ? sent : decodeEntry(bytes)
     if (encoded.entry.previousId !== this.head.id) return false
     this.#apply(encoded, key, revision)
     return true

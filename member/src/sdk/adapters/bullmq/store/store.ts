@@ -35,6 +35,10 @@ export class Store {
     this.#queries = new Calls(host)
   }
 
+  get contentionCount(): number {
+    return this.#writer.contentionCount
+  }
+
   /** The store follows the journal as long as it has a user or a call. */
   retain(): void {
     this.#userCount++

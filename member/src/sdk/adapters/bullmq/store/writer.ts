@@ -26,8 +26,8 @@ const BATCH_BYTES_MAX = 2 * 1024 * 1024
 const REQUEST_LENGTH_MAX = 400 * 1024
 /** This is far below the life of a receipt, which must outlast the request that it covers. */
 const REQUEST_TTL_SECONDS = 30
-/** A program waits this long for the last writer to run its request. */
-const HANDOVER_MS = 100
+/** A program waits this long for the last writer to run its request, or longer if writes are slow. */
+const HANDOVER = { msMin: 100, msMax: 1000, writes: 5 }
 
 interface Plan {
   readonly base: StoredHead
@@ -47,6 +47,8 @@ interface Parts {
 
 export class Writer {
   readonly calls: Calls<Command, Outcome>
+  /** Counts the batches that met another program's. */
+  contentionCount = 0
   readonly #parts: Parts
   readonly #id = randomId()
   /** The last request of each other program, as JSON. */
@@ -56,6 +58,7 @@ export class Writer {
   #planCount = 0
   #commandsMax = BATCH_COMMANDS_MAX
   #isContended = false
+  #handoverMs = HANDOVER.msMin
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -78,6 +81,7 @@ export class Writer {
 
   /** Makes one attempt at the oldest commands. Those that get no outcome remain. */
   async step(): Promise<void> {
+    if (this.#isContended) this.contentionCount++
     if (this.#isContended) this.#isContended = await this.#maybeDelegate()
     if (this.#isContended) return
     const calls = this.calls.oldest(this.#commandsMax)
@@ -199,9 +203,13 @@ export class Writer {
   async #send(calls: Numbered<unknown>, send: () => Promise<boolean>): Promise<boolean> {
     const before = this.calls.doubtfulThrough
     this.calls.doubtfulThrough = Math.max(before, calls.at(-1)?.[0] ?? 0)
+    const { clock } = this.#parts.host
+    const startMs = clock.monotonicMs()
     let mayBeApplied = true
     try {
       mayBeApplied = await send()
+      const slowMs = HANDOVER.writes * (clock.monotonicMs() - startMs)
+      this.#handoverMs = Math.min(Math.max(slowMs, HANDOVER.msMin), HANDOVER.msMax)
       return mayBeApplied
     } catch (error) {
       mayBeApplied = ['OUTCOME_UNKNOWN', 'INTERNAL', undefined].includes(codeOf(error))
@@ -215,7 +223,7 @@ export class Writer {
   async #maybeDelegate(): Promise<boolean> {
     const { host, journal, rules } = this.#parts
     const { kv, layout, clock, call } = host
-    const isBusy = clock.monotonicMs() - journal.appendedMs < HANDOVER_MS
+    const isBusy = clock.monotonicMs() - journal.appendedMs < this.#handoverMs
     if (this.#isLastWriter || !isBusy || this.calls.size === 0) return false
     const commands = numbered(this.calls.oldest(this.#commandsMax))
     const json = JSON.stringify({
@@ -234,7 +242,7 @@ export class Writer {
       if (codeOf(error) === 'NO_SPACE') return false
       throw error
     }
-    for (const endMs = clock.monotonicMs() + HANDOVER_MS; ; ) {
+    for (const endMs = clock.monotonicMs() + this.#handoverMs; ; ) {
       const { head } = journal
       const { result } = await journal.view.evaluate((draft) =>
         receiptFor(draft, this.#id, commands),

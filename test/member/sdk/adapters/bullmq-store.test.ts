@@ -1,0 +1,126 @@
+// Tests the store below BullMQ's backend with several programs, whose writes are lost, late or left
+// without a response. Its rules here hand out tickets, so a repeated or lost command leaves a trace.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { SeededPrng } from '../../../../lib/prng.ts'
+import type { Rules } from '../../../../member/src/sdk/adapters/bullmq/store/batch.ts'
+import { Host } from '../../../../member/src/sdk/adapters/bullmq/store/host.ts'
+import { GROWTH } from '../../../../member/src/sdk/adapters/bullmq/store/space.ts'
+import { Store } from '../../../../member/src/sdk/adapters/bullmq/store/store.ts'
+import { numberKey } from '../../../../member/src/sdk/adapters/bullmq/store/table.ts'
+import { ClusterHandle } from '../../../../member/src/sdk/adapters/cluster-handle.ts'
+import type { Cluster, Keys, Written } from '../../../../member/src/sdk/index.ts'
+import { sharedMember } from '../embed/support/embedded.ts'
+
+const emptied = sharedMember()
+const KEPT_TICKETS = 20
+
+type Network = (send: () => Promise<Written>, keys: readonly unknown[]) => Promise<Written>
+
+function rulesOf(version: number): Rules {
+  return {
+    version,
+    growthOf: () => GROWTH.adds,
+    run(draft, { args }) {
+      if (args !== version) throw new Error('a command was run by the rules of another version')
+      const ticket = Number(draft.get('counter', 'next') ?? 0)
+      draft.set('counter', 'next', ticket + 1)
+      draft.insert('ticket', numberKey(ticket), ticket)
+      for (const [key] of draft.scan('ticket', { limit: Number(ticket >= KEPT_TICKETS) }))
+        draft.delete('ticket', key)
+      return ticket
+    },
+  }
+}
+
+function program(member: Cluster, network: Network = (send) => send(), version = 1) {
+  const real = member.kv
+  const kv: Partial<Keys> = {
+    get: real.get.bind(real),
+    list: real.list.bind(real),
+    trimHistory: real.trimHistory.bind(real),
+    put: (key, value, options) => network(() => real.put(key, value, options), [key]),
+    write: (writes) =>
+      network(
+        () => real.write(writes),
+        writes.map(({ key }) => key),
+      ),
+  }
+  const handle = new ClusterHandle('test', { kv, watch: member.watch.bind(member) } as Cluster)
+  const store = new Store(
+    new Host(handle, { name: 't', timeoutMs: 60_000, logger: undefined }),
+    rulesOf(version),
+  )
+  store.retain()
+  onTestFinished(() => store.release())
+  return {
+    take: async () => (await store.execute({ name: 'take', queue: '', args: version })).value,
+    checkpoint: () => store.freeSpace(),
+    tickets: () =>
+      store.query((draft) => draft.scan('ticket', { limit: Infinity }).map(([, n]) => n)),
+  }
+}
+
+const upTo = (length: number) => Array.from({ length }, (_, i) => i)
+
+test('each command takes effect once, although writes are lost, late or unanswered', async () => {
+  const { member } = await emptied()
+  const prng = new SeededPrng(1)
+  const late: (() => Promise<unknown>)[] = []
+  const deliver = () => Promise.allSettled(late.splice(0).map((send) => send()))
+  const network: Network = async (send) => {
+    const fate = prng.next(16)
+    if (fate > 12) await deliver()
+    if (fate > 3) return send()
+    if (fate > 1) await send()
+    else if (fate === 1) late.push(send)
+    throw new RaftbaseError('OUTCOME_UNKNOWN', 'no response')
+  }
+  const programs = [1, 1, 1, 2].map((version) => program(member, network, version))
+  const taken: unknown[] = []
+  await Promise.all(
+    [...programs, ...programs].map(async ({ take, checkpoint }) => {
+      for (let i = 0; i < 40; i++) if (taken.push(await take()) % 50 === 0) await checkpoint()
+    }),
+  )
+  await deliver()
+  expect(new Set(taken)).toEqual(new Set(upTo(320)))
+  for (const { tickets } of [...programs, program(member)])
+    expect(await tickets()).toEqual(upTo(320).slice(-KEPT_TICKETS))
+}, 120_000)
+
+test('a checkpoint that was overtaken writes no old rows', async () => {
+  const { member } = await emptied()
+  const [frozen, thawed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const slow = program(member, async (send, keys) => {
+    if (keys.includes('machine/t/row/counter/next')) {
+      frozen.resolve()
+      await thawed.promise
+    }
+    return send()
+  })
+  await slow.take()
+  const overtaken = slow.checkpoint()
+  await frozen.promise
+  const fast = program(member)
+  await fast.take()
+  await fast.checkpoint()
+  thawed.resolve()
+  await overtaken
+  expect(await program(member).take()).toBe(2)
+}, 60_000)
+
+test('a journal with a missing entry or of a newer format is refused', async () => {
+  const { member } = await emptied()
+  // This program stops before its checkpoint, so that the entries stay.
+  const { take } = program(member, async (send, keys) => {
+    if (keys.includes('machine/t/journal/checkpoint')) throw new RaftbaseError('TIMEOUT', 'lost')
+    return send()
+  })
+  for (let i = 0; i < 3; i++) await take()
+  await member.kv.delete('machine/t/journal/entry/a2')
+  await expect(program(member).take()).rejects.toMatchObject({ code: 'MACHINE_DAMAGED' })
+  await member.kv.put('machine/t/journal/head', { format: 2 })
+  await expect(program(member).take()).rejects.toMatchObject({ code: 'LEVEL_UNSUPPORTED' })
+}, 60_000)
