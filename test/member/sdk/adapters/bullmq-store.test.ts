@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { SeededPrng } from '../../../../lib/prng.ts'
 import type { Rules } from '../../../../member/src/sdk/adapters/bullmq/store/batch.ts'
-import { Host } from '../../../../member/src/sdk/adapters/bullmq/store/host.ts'
+import { Host, pause } from '../../../../member/src/sdk/adapters/bullmq/store/host.ts'
 import { GROWTH } from '../../../../member/src/sdk/adapters/bullmq/store/space.ts'
 import { Store } from '../../../../member/src/sdk/adapters/bullmq/store/store.ts'
 import { numberKey } from '../../../../member/src/sdk/adapters/bullmq/store/table.ts'
@@ -38,6 +38,7 @@ function program(member: Cluster, network: Network = (send) => send(), version =
   const real = member.kv
   const kv: Partial<Keys> = {
     get: real.get.bind(real),
+    delete: real.delete.bind(real),
     list: real.list.bind(real),
     trimHistory: real.trimHistory.bind(real),
     put: (key, value, options) => network(() => real.put(key, value, options), [key]),
@@ -89,6 +90,17 @@ test('each command takes effect once, although writes are lost, late or unanswer
   for (const { tickets } of [...programs, program(member)])
     expect(await tickets()).toEqual(upTo(320).slice(-KEPT_TICKETS))
 }, 120_000)
+
+test('a slow program of another version gets its turn beside a busy one', async () => {
+  const { member } = await emptied()
+  const busy = program(member)
+  const slow = program(member, (send) => pause(200).then(send), 2)
+  const tickets: unknown[] = []
+  await busy.take()
+  const taking = slow.take().then((ticket) => tickets.push(ticket))
+  while (tickets.length === 0) await Promise.race([busy.take(), taking])
+  expect(tickets[0]).toBeGreaterThan(0)
+}, 60_000)
 
 test('a checkpoint that was overtaken writes no old rows', async () => {
   const { member } = await emptied()

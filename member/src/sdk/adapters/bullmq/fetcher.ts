@@ -14,7 +14,7 @@ const CLOCK_CHECK_MS = 250
 const BACKOFF = { msMin: 4, msMax: 100, decay: 0.75 }
 
 /** BullMQ fetches once the time `score` has come. */
-interface Marker {
+export interface Marker {
   readonly member: string
   readonly score: number
 }

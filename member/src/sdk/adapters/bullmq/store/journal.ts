@@ -25,7 +25,7 @@ export class Journal {
   appendedMs = -Infinity
   checkpointingMs = -Infinity
   readonly #host: Host
-  readonly #onRequest: (writer: string, json: string | undefined) => void
+  readonly #onRequest: (key: string, json: string | undefined) => void
   readonly #waiters = new Set<() => void>()
   #following: AbortController | undefined
   #loading: Promise<void> | undefined
@@ -33,7 +33,7 @@ export class Journal {
   /** The watch may deliver this program's last entry before the response does. */
   #sent: Encoded | undefined
 
-  constructor(host: Host, onRequest: (writer: string, json: string | undefined) => void) {
+  constructor(host: Host, onRequest: (key: string, json: string | undefined) => void) {
     this.#host = host
     this.#onRequest = onRequest
     this.view = new View(host)
@@ -184,8 +184,8 @@ export class Journal {
       if (entry !== undefined) return this.#maybeAccept(entry)
       this.view.truncate(key)
       this.checkpointingMs = -Infinity
-    } else if (key.startsWith(layout.requests)) {
-      this.#onRequest(key.slice(layout.requests.length), entry?.value)
+    } else if (key.startsWith(layout.requests) || key.startsWith(layout.turns)) {
+      this.#onRequest(key, entry?.value)
     } else if (key === layout.checkpoint) this.checkpointingMs = clock.monotonicMs()
     else this.#noteReserve(key, entry === undefined ? 'delete' : 'add')
     return true

@@ -5,6 +5,7 @@
 //   journal/head            the position and ID of the last entry
 //   journal/checkpoint      the position of the last checkpoint that was begun
 //   journal/request/WRITER  calls that a program asks the last writer to run
+//   journal/turn/WRITER     the milliseconds for which a program asks the others not to append
 //   journal/reserve/N       says that reserve/N exists, which is too large to send to every program
 //   client/ID               the name of a running Worker or QueueEvents
 
@@ -57,6 +58,7 @@ export function layoutOf(name: string) {
     head: `${journal}head`,
     checkpoint: `${journal}checkpoint`,
     requests: `${journal}request/`,
+    turns: `${journal}turn/`,
     reserveMarkers: `${journal}reserve/`,
     reserve: `${root}reserve/`,
     rows: `${root}row/`,

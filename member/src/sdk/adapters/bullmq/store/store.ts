@@ -26,8 +26,8 @@ export class Store {
 
   constructor(host: Host, rules: Rules) {
     this.host = host
-    this.#journal = new Journal(host, (writer, json) => {
-      this.#writer.noteRequest(writer, json)
+    this.#journal = new Journal(host, (key, json) => {
+      this.#writer.noteRequest(key, json)
       void this.#run()
     })
     this.#space = new Space(host, this.#journal)

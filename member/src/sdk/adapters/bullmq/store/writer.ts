@@ -19,6 +19,7 @@ import { codeOf, type Host } from './host.ts'
 import type { Journal, StoredHead } from './journal.ts'
 import { encodeEntry, FORMAT } from './layout.ts'
 import { GROWTH, type Space } from './space.ts'
+import { Turns } from './turns.ts'
 
 const BATCH_COMMANDS_MAX = 512
 /** A larger batch is halved, unless it is a single command. */
@@ -51,6 +52,7 @@ export class Writer {
   contentionCount = 0
   readonly #parts: Parts
   readonly #id = randomId()
+  readonly #turns: Turns
   /** The last request of each other program, as JSON. */
   readonly #requests = new Map<string, string>()
   /** The appends whose response was lost, by the ID of their entry. */
@@ -62,6 +64,7 @@ export class Writer {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#turns = new Turns(parts.host, this.#id)
     this.calls = new Calls(parts.host)
   }
 
@@ -69,8 +72,10 @@ export class Writer {
     return this.calls.size > 0 || (this.#requests.size > 0 && this.#isLastWriter)
   }
 
-  noteRequest(writer: string, json: string | undefined): void {
-    if (json === undefined) this.#requests.delete(writer)
+  noteRequest(key: string, json: string | undefined): void {
+    const writer = key.slice(key.lastIndexOf('/') + 1)
+    if (key.startsWith(this.#parts.host.layout.turns)) this.#turns.note(writer, json)
+    else if (json === undefined) this.#requests.delete(writer)
     else if (writer !== this.#id) this.#requests.set(writer, json)
   }
 
@@ -84,6 +89,7 @@ export class Writer {
     if (this.#isContended) this.contentionCount++
     if (this.#isContended) this.#isContended = await this.#maybeDelegate()
     if (this.#isContended) return
+    await this.#turns.wait()
     const calls = this.calls.oldest(this.#commandsMax)
     const requests = this.#takeRequests()
     try {
@@ -192,7 +198,8 @@ export class Writer {
       this.#attempts.delete(id)
       return isDone
     })
-    this.#isContended = !isAppended
+    if (!isAppended && calls.length > 0) await this.#turns.lost()
+    this.#isContended = !isAppended && !this.#turns.hasClaimed
     if (!isAppended) return
     this.#settle(outcomes)
     if (2 * encoded.bytes < BATCH_BYTES_MAX)
@@ -269,7 +276,9 @@ export class Writer {
 
   #settle(outcomes: Numbered<Outcome>): void {
     for (const [number, outcome] of outcomes) this.calls.resolve(number, outcome)
-    if (outcomes.length > 0) this.#attempts.clear()
+    if (outcomes.length === 0) return
+    this.#attempts.clear()
+    this.#turns.succeeded()
   }
 }
 

@@ -1,0 +1,71 @@
+// Keeps a slow batch, such as a large flow, from losing every race against a stream of quick ones.
+// Its program claims a turn, and the others hold back until it is done or its time is over. Turns only
+// give fairness: the compare-and-swap of an append keeps the journal correct.
+
+import { codeOf, type Host, pause } from './host.ts'
+
+const LOSSES_MAX = 3
+/** A turn is this much longer for each loss. */
+const TURN_MS = { perLoss: 250, max: 5000 }
+const CLAIM_TTL_SECONDS = 10
+
+export class Turns {
+  readonly #host: Host
+  readonly #writer: string
+  /** The monotonic time at which each writer's claim ends, in the order of the claims. */
+  readonly #claims = new Map<string, number>()
+  readonly #waiters = new Set<() => void>()
+  #lossCount = 0
+
+  constructor(host: Host, writer: string) {
+    this.#host = host
+    this.#writer = writer
+  }
+
+  get hasClaimed(): boolean {
+    return this.#lossCount >= LOSSES_MAX
+  }
+
+  note(writer: string, durationMs: string | undefined): void {
+    if (durationMs === undefined) this.#claims.delete(writer)
+    else this.#claims.set(writer, this.#host.clock.monotonicMs() + Number(durationMs))
+    for (const wake of this.#waiters) wake()
+  }
+
+  /** Waits for the claims that are ahead of this program now. */
+  async wait(): Promise<void> {
+    for (const [writer, endMs] of new Map(this.#claims)) {
+      if (writer === this.#writer) return
+      while (this.#claims.get(writer) === endMs) {
+        const leftMs = endMs - this.#host.clock.monotonicMs()
+        if (leftMs > 0) await pause(leftMs, undefined, this.#waiters)
+        else this.#claims.delete(writer)
+      }
+    }
+  }
+
+  async lost(): Promise<void> {
+    if (++this.#lossCount < LOSSES_MAX) return
+    const { kv, layout, call } = this.#host
+    const durationMs = Math.min(this.#lossCount * TURN_MS.perLoss, TURN_MS.max)
+    try {
+      await kv.put(layout.turns + this.#writer, durationMs, {
+        ttlSeconds: CLAIM_TTL_SECONDS,
+        ...call,
+      })
+    } catch (error) {
+      // The next append makes space.
+      if (codeOf(error) !== 'NO_SPACE') throw error
+    }
+  }
+
+  succeeded(): void {
+    const { kv, layout, call } = this.#host
+    if (this.hasClaimed) {
+      kv.delete(layout.turns + this.#writer, call).catch((error: unknown) =>
+        this.#host.report('end its turn', error),
+      )
+    }
+    this.#lossCount = 0
+  }
+}
