@@ -65,7 +65,7 @@ function program(member: Cluster, network: Network = (send) => send(), version =
 
 const upTo = (length: number) => Array.from({ length }, (_, i) => i)
 
-test('each command takes effect once, although writes are lost, late or unanswered', async () => {
+test('each command takes effect once, although writes are lost, late, repeated or unanswered', async () => {
   const { member } = await emptied()
   const prng = new SeededPrng(1)
   const late: (() => Promise<unknown>)[] = []
@@ -73,6 +73,7 @@ test('each command takes effect once, although writes are lost, late or unanswer
   const network: Network = async (send) => {
     const fate = prng.next(16)
     if (fate > 12) await deliver()
+    if (fate === 4) await send()
     if (fate > 3) return send()
     if (fate > 1) await send()
     else if (fate === 1) late.push(send)

@@ -36,8 +36,13 @@ export class Space {
 
   /** Runs `append` once the journal and the reserve allow it. Rejects with NO_SPACE if they cannot. */
   async admit(growth: number, encoded: Encoded, append: () => Promise<boolean>): Promise<boolean> {
+    const checkpoint = (): Promise<void> =>
+      this.checkpoint().catch((error: unknown) => {
+        // A removal may be the only way to make the checkpoint fit.
+        if (growth !== GROWTH.removes || codeOf(error) !== 'NO_SPACE') throw error
+      })
     const isOnReserve = this.#journal.reserve.size < PIECES.adds
-    if (this.#fill >= FILL_MAX[isOnReserve ? 'onReserve' : 'usually']) await this.checkpoint()
+    if (this.#fill >= FILL_MAX[isOnReserve ? 'onReserve' : 'usually']) await checkpoint()
     for (let isFirst = true; ; isFirst = false) {
       const pieces = this.#piecesFor(growth, encoded)
       try {
@@ -47,7 +52,7 @@ export class Space {
         return isAppended
       } catch (error) {
         if (codeOf(error) !== 'NO_SPACE') throw error
-        if (isFirst) await this.checkpoint()
+        if (isFirst) await checkpoint()
         else if (!(await this.#maybeRelease(pieces))) throw error
       }
     }
@@ -125,12 +130,12 @@ export class Space {
     }
   }
 
-  /** A new job is accepted only if the reserve also covers the keys that the next checkpoint adds. */
+  /** An entry is accepted only if the reserve also covers the keys that the next checkpoint adds. */
   #piecesFor(growth: number, { entry, bytes }: Encoded): number {
-    if (growth !== GROWTH.adds) return growth === GROWTH.works ? PIECES.works : 0
+    if (growth === GROWTH.removes) return 0
     const { entryBytes, presentCount } = this.#journal.view
     const owedBytes = entryBytes + bytes + (presentCount + entry.writes.length) * KEY_BYTES
-    return PIECES.adds + Math.ceil(owedBytes / PIECE_BYTES)
+    return PIECES[growth === GROWTH.adds ? 'adds' : 'works'] + Math.ceil(owedBytes / PIECE_BYTES)
   }
 
   async #refill(count: number): Promise<void> {

@@ -11,6 +11,8 @@ import { Space } from './space.ts'
 import { Writer } from './writer.ts'
 
 const BATCH_QUERIES_MAX = 1000
+/** A query that outgrows the cache loads in every run, and then accepts rows of different ages. */
+const QUERY_RUNS_MAX = 3
 const RETRY_MS = 50
 
 type Query = (draft: Draft) => unknown
@@ -136,20 +138,26 @@ export class Store {
     const queries = this.#queries.oldest(BATCH_QUERIES_MAX)
     if (this.#writer.hasWork) await this.#writer.step()
     if (queries.length === 0) return
-    await this.#journal.sync()
-    await Promise.all(
-      queries.map(async (query) => {
-        try {
-          this.#queries.resolve(
-            query.number,
-            (await this.#journal.view.evaluate(query.input)).result,
-          )
-        } catch (error) {
-          if (this.host.isTransient(error)) throw error
-          this.#queries.reject(query, error)
-        }
-      }),
-    )
+    const results = await this.#readAll(queries.map(({ input }) => input))
+    for (const [i, each] of results.entries()) {
+      if (each.status === 'fulfilled') this.#queries.resolve(queries[i]!.number, each.value.result)
+      else if (this.host.isTransient(each.reason)) throw each.reason
+      else this.#queries.reject(queries[i]!, each.reason)
+    }
+  }
+
+  /** Loaded rows may be ahead of the others, so the queries run again if the journal has moved. */
+  async #readAll(queries: readonly Query[]) {
+    const journal = this.#journal
+    await journal.sync()
+    for (let run = 1; ; run++) {
+      const { head, view } = journal
+      const { loadCount } = view
+      const results = await Promise.allSettled(queries.map((query) => view.evaluate(query)))
+      if (loadCount === view.loadCount || run === QUERY_RUNS_MAX) return results
+      await journal.sync()
+      if (head === journal.head) return results
+    }
   }
 
   #fail<Input, Output>(calls: Calls<Input, Output>, error: unknown): void {

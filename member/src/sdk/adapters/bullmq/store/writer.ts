@@ -55,7 +55,7 @@ export class Writer {
   readonly #turns: Turns
   /** The last request of each other program, as JSON. */
   readonly #requests = new Map<string, string>()
-  /** The appends whose response was lost, by the ID of their entry. */
+  /** The appends since the last outcome, by ID. Even a refused one may be a proxy's second copy. */
   readonly #attempts = new Map<string, Plan>()
   #planCount = 0
   #commandsMax = BATCH_COMMANDS_MAX
@@ -161,7 +161,8 @@ export class Writer {
     ]
     const commands = numbered(work.calls.filter((call) => this.calls.has(call)))
     const isInDoubt = (commands[0]?.[0] ?? Infinity) <= this.calls.doubtfulThrough
-    const receipt = isInDoubt ? receiptFor(draft, this.#id, commands) : undefined
+    const wasSent = isInDoubt || this.#attempts.size > 0
+    const receipt = wasSent ? receiptFor(draft, this.#id, commands) : undefined
     if (receipt !== undefined) return { base, id, growth: 0, outcomes: [], receipt }
     const batch = new Batch(draft, { rules, nowMs, growthMax: work.growthMax })
     for (const request of work.requests) {
@@ -192,11 +193,7 @@ export class Writer {
       // A call that has timed out meanwhile was reported as not applied.
       if (!calls.every((call) => this.calls.has(call))) return false
       this.#attempts.set(id, plan)
-      const isDone = await this.#send(outcomes, () =>
-        this.#parts.journal.maybeAppend(base, encoded),
-      )
-      this.#attempts.delete(id)
-      return isDone
+      return this.#send(outcomes, () => this.#parts.journal.maybeAppend(base, encoded))
     })
     if (!isAppended && calls.length > 0) await this.#turns.lost()
     this.#isContended = !isAppended && !this.#turns.hasClaimed
