@@ -72,7 +72,7 @@ const CALLS: readonly (readonly [string, (cluster: any) => unknown, object, RegE
     'a prefix in place of options',
     ({ kv }) => kv.list('a'),
     { field: 'options' },
-    /kv\.list takes its options as an object: \{ prefix, limit,/,
+    /kv\.list takes its options as an object: \{ prefix, after, reverse, limit,/,
   ],
   ['a deletion of nothing', ({ kv }) => kv.delete({}), { field: 'prefix' }, /prefix takes text/],
   [

@@ -11,6 +11,7 @@ import { Store } from '../../../../member/src/sdk/adapters/bullmq/store/store.ts
 import { numberKey } from '../../../../member/src/sdk/adapters/bullmq/store/table.ts'
 import { ClusterHandle } from '../../../../member/src/sdk/adapters/cluster-handle.ts'
 import type { Cluster, Keys, Written } from '../../../../member/src/sdk/index.ts'
+import { startTestCluster } from '../../../../member/src/sdk/testing/testing.ts'
 import { sharedMember } from '../embed/support/embedded.ts'
 
 const emptied = sharedMember()
@@ -136,4 +137,28 @@ test('a journal with a missing entry or of a newer format is refused', async () 
   await expect(program(member).take()).rejects.toMatchObject({ code: 'MACHINE_DAMAGED' })
   await member.kv.put('machine/t/journal/head', { format: 2 })
   await expect(program(member).take()).rejects.toMatchObject({ code: 'LEVEL_UNSUPPORTED' })
+}, 60_000)
+
+test('a store that results have filled can still complete its checkpoint', async () => {
+  await using cluster = await startTestCluster({ settings: { quotaBackendBytes: 4 * 1024 * 1024 } })
+  const host = new Host(new ClusterHandle('test', cluster), {
+    name: 't',
+    timeoutMs: 60_000,
+    logger: undefined,
+  })
+  // These rows take little space in the journal, which is compressed, and much in a checkpoint.
+  const store = new Store(host, {
+    version: 1,
+    growthOf: () => GROWTH.works,
+    run: (draft, { name }) => draft.set('result', name, 'x'.repeat(600_000)),
+  })
+  let count = 0
+  while ((await store.execute({ name: `${count}`, queue: '', args: 0 })).isFull !== true) count++
+  await store.freeSpace()
+  expect(count).toBeGreaterThan(2)
+  const stored = await Array.fromAsync(
+    cluster.kv.list({ prefix: 'machine/t/row/result/' }),
+    ({ key }) => key,
+  )
+  expect(stored).toHaveLength(count)
 }, 60_000)
