@@ -7,6 +7,9 @@ import type { Fetched } from './rules/fetching.ts'
 import type { Retention } from './rules/finishing.ts'
 import type { NewJob, State, Texts, WholeJob } from './rules/records.ts'
 
+/** A failure must always fit its entry, so longer texts are cut and the oldest traces are dropped. */
+const FAILURE_LENGTH_MAX = 64 * 1024
+
 type Source = Pick<JobJson, 'name' | 'data' | 'opts' | 'timestamp'> & Partial<JobJson>
 
 /** Programs in JavaScript pass numbers as IDs, names and log lines, which Redis turns into text. */
@@ -77,7 +80,13 @@ export function nextJobOf({ job, limitedMs = 0, dueMs = 0 }: Fetched): unknown[]
 
 export function failureOf(fields: Texts | undefined): Texts {
   if (fields === undefined) return {}
-  return { failedReason: textOf(fields.failedReason), stacktrace: textOf(fields.stacktrace) }
+  const traces = (JSON.parse(fields.stacktrace ?? '[]') as string[]).map(shortened)
+  while (traces.length > 1 && JSON.stringify(traces).length > 4 * FAILURE_LENGTH_MAX) traces.shift()
+  return { failedReason: shortened(fields.failedReason), stacktrace: JSON.stringify(traces) }
+}
+
+function shortened(text: string | undefined): string {
+  return textOf(text).slice(0, FAILURE_LENGTH_MAX)
 }
 
 export function retentionOf(option: boolean | number | KeepJobs | undefined): Retention {

@@ -5,8 +5,11 @@ import type { Connection } from './connection.ts'
 import type { Commands } from './rules/commands.ts'
 import { Queue } from './rules/queue.ts'
 import { HAS_FAILED_CHILDREN } from './rules/refusals.ts'
+import type { Command, Outcome } from './store/batch.ts'
 import type { Draft } from './store/draft.ts'
+import { pause } from './store/host.ts'
 
+const FULL_RETRY_MS = 1000
 const FULL =
   "the store is full: let workers finish jobs, remove finished ones with removeOnComplete, removeOnFail or queue.clean, or raise the members' quotaBackendBytes"
 
@@ -28,10 +31,7 @@ export class QueueClient {
   ): Promise<ReturnType<Commands[Name]>> {
     const { connection } = this
     const command = { name, queue: this.name, args }
-    const { value, error, isFull } = await connection.track(() =>
-      connection.store.execute(command, this.#patience),
-    )
-    if (isFull === true) throw new RaftbaseError('NO_SPACE', FULL)
+    const { value, error } = await connection.track(() => this.#execute(command))
     if (error === undefined) return value as ReturnType<Commands[Name]>
     // BullMQ does not retry a job that has failed with an error of this name.
     const kind = error.code === HAS_FAILED_CHILDREN ? { name: 'UnrecoverableError' } : {}
@@ -52,6 +52,19 @@ export class QueueClient {
   ): Promise<T | undefined> {
     const { store, blocking } = this.connection
     return store.waitFor((draft) => query(this.#queueOf(draft)), timeoutMs, blocking)
+  }
+
+  /** A worker waits for space, because BullMQ fails a job whose completion was rejected. */
+  async #execute(command: Command): Promise<Outcome> {
+    const { store } = this.connection
+    for (;;) {
+      const outcome = await store.execute(command, this.#patience)
+      if (outcome.isFull !== true) return outcome
+      const error = new RaftbaseError('NO_SPACE', FULL)
+      if (this.#patience?.aborted !== false) throw error
+      store.host.report('continue its workers', error)
+      await pause(FULL_RETRY_MS, this.#patience)
+    }
   }
 
   get #patience(): AbortSignal | undefined {

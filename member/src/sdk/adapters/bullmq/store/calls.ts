@@ -6,6 +6,8 @@ import { after, type Host } from './host.ts'
 
 const CALLS_MAX = 250_000
 const SWEEP_MS = 50
+/** After the event loop was blocked, calls get time to read their responses while receipts last. */
+const GRACE = { blockedMs: 1000, ms: 2000, overdueMsMax: 120_000 }
 
 export interface Call<Input, Output> {
   readonly number: number
@@ -25,6 +27,7 @@ export class Calls<Input, Output> {
   readonly #host: Host
   readonly #calls = new Map<number, Call<Input, Output>>()
   #lastNumber = 0
+  #graceUntilMs = 0
   #sweep: TimerHandle | undefined
 
   constructor(host: Host) {
@@ -46,7 +49,7 @@ export class Calls<Input, Output> {
       const [number, sinceMs] = [++this.#lastNumber, this.#host.clock.monotonicMs()]
       this.#calls.set(number, { number, input, patience, resolve, reject, sinceMs })
       if (this.#sweep !== undefined) return
-      this.#sweep = after(SWEEP_MS, () => this.#expire())
+      this.#sweep = after(SWEEP_MS, () => this.#expire(sinceMs))
     })
   }
 
@@ -73,9 +76,10 @@ export class Calls<Input, Output> {
     call.reject(new RaftbaseError('OUTCOME_UNKNOWN', message, { cause }))
   }
 
-  #expire(): void {
+  #expire(scheduledMs: number): void {
     const { clock, timeoutMs } = this.#host
     const nowMs = clock.monotonicMs()
+    if (nowMs - scheduledMs > GRACE.blockedMs) this.#graceUntilMs = nowMs + GRACE.ms
     const cause = this.obstacle
     const reason =
       cause instanceof Error
@@ -84,7 +88,9 @@ export class Calls<Input, Output> {
     let nextMs = SWEEP_MS
     for (const call of this.#calls.values()) {
       if (call.patience?.aborted === false) call.sinceMs = nowMs
-      const leftMs = call.sinceMs + timeoutMs - nowMs
+      const endMs = call.sinceMs + timeoutMs
+      const leftMs =
+        Math.min(Math.max(endMs, this.#graceUntilMs), endMs + GRACE.overdueMsMax) - nowMs
       if (leftMs > 0) nextMs = Math.min(nextMs, leftMs)
       else
         this.reject(
@@ -96,6 +102,6 @@ export class Calls<Input, Output> {
           ),
         )
     }
-    this.#sweep = this.size === 0 ? undefined : after(nextMs, () => this.#expire())
+    this.#sweep = this.size === 0 ? undefined : after(nextMs, () => this.#expire(nowMs))
   }
 }

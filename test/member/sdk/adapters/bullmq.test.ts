@@ -1,0 +1,57 @@
+// Tests the cases in which the limits of the store could fail a job or a call that Redis accepts.
+
+import { once } from 'node:events'
+import { Queue, Worker } from 'bullmq'
+import { expect, onTestFinished, test } from 'vitest'
+import {
+  type BackendOptions,
+  createBackend,
+} from '../../../../member/src/sdk/adapters/bullmq/bullmq.ts'
+import { Calls } from '../../../../member/src/sdk/adapters/bullmq/store/calls.ts'
+import { type Host, pause } from '../../../../member/src/sdk/adapters/bullmq/store/host.ts'
+import { startTestCluster } from '../../../../member/src/sdk/testing/testing.ts'
+
+async function started(work: () => Promise<unknown>, options?: BackendOptions) {
+  const cluster = await startTestCluster({ settings: { quotaBackendBytes: 8 * 1024 * 1024 } })
+  const backend = createBackend(cluster, options)
+  const queue = new Queue('q', { connection: {} }, backend)
+  const worker = new Worker('q', work, { connection: {} }, backend)
+  onTestFinished(async () => {
+    await Promise.all([queue.close(), worker.close()])
+    await cluster.close()
+  })
+  return { kv: cluster.kv, queue, worker }
+}
+
+test('a job fails with the start of an error that is larger than a request', async () => {
+  const { queue, worker } = await started(() => Promise.reject(new Error('x'.repeat(2_000_000))))
+  await Promise.all([once(worker, 'failed'), queue.add('job', {})])
+  expect((await queue.getJob('1'))?.failedReason).toBe('x'.repeat(65_536))
+}, 60_000)
+
+test('a worker whose result does not fit warns, and completes the job once there is space', async () => {
+  const warned = Promise.withResolvers<string>()
+  const logger = { info() {}, warn: (_: object, message: string) => warned.resolve(message) }
+  const { kv, queue, worker } = await started(async () => 'x'.repeat(1_200_000), { logger })
+  for (let i = 0; i < 6; i++) await kv.put(`other/${i}`, new Uint8Array(1024 * 1024))
+  await queue.add('job', {})
+  expect(await warned.promise).toContain('the store is full')
+  await Promise.all([once(worker, 'completed'), kv.delete({ prefix: 'other/' })])
+  expect(await queue.getJob('1')).toMatchObject({ attemptsStarted: 1, attemptsMade: 1 })
+}, 60_000)
+
+test.each([
+  [11_000, 'fulfilled'],
+  [600_000, 'rejected'],
+])(
+  'a call whose response waits behind an event loop that is blocked for %i ms is %s',
+  async (blockedMs, status) => {
+    let nowMs = 0
+    const calls = new Calls({ timeoutMs: 10_000, clock: { monotonicMs: () => nowMs } } as Host)
+    const settled = Promise.allSettled([calls.add('call')])
+    nowMs = blockedMs
+    await pause(100)
+    calls.resolve(1, 'response')
+    expect(await settled).toMatchObject([{ status }])
+  },
+)
