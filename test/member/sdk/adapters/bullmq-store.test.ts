@@ -100,7 +100,8 @@ test('a slow program of another version gets its turn beside a busy one', async 
   const tickets: unknown[] = []
   await busy.take()
   const taking = slow.take().then((ticket) => tickets.push(ticket))
-  while (tickets.length === 0) await Promise.race([busy.take(), taking])
+  while (tickets.length === 0) await busy.take()
+  await taking
   expect(tickets[0]).toBeGreaterThan(0)
 }, 60_000)
 

@@ -22,6 +22,8 @@ export interface Scheduler {
   readonly id: string
   readonly template: Template
   readonly nextMs: number
+  /** Tells the pending job from a promoted job of the same time, which Redis would overwrite. */
+  readonly suffix: string
   readonly iterationCount: number
 }
 
@@ -71,17 +73,14 @@ export function upsertScheduler(
   const keptOffset = isReplaced ? old?.template.offset : undefined
   const offset = args.template.offset ?? keptOffset ?? (every === undefined ? 0 : nextMs % every)
   const template = { ...args.template, offset }
-  if (queue.job(jobIdOf({ id, nextMs })) !== undefined) {
+  const scheduler = { id, template, nextMs, suffix: '', iterationCount: old?.iterationCount ?? 1 }
+  if (queue.job(jobIdOf(scheduler)) !== undefined) {
     if (every === undefined && !isReplaced) throw REFUSE.iterationExists()
-    // The job of this time was promoted and has run early, so the schedule goes on behind it.
-    nextMs = every === undefined ? old!.nextMs : nextMs + every
-    if (queue.job(jobIdOf({ id, nextMs })) !== undefined) throw REFUSE.slotsTaken()
+    if (every === undefined) scheduler.suffix = `-${queue.record.lastJobId}`
+    else scheduler.nextMs += every
+    if (queue.job(jobIdOf(scheduler)) !== undefined) throw REFUSE.slotsTaken()
   }
-  const job = schedule(
-    queue,
-    { id, template, nextMs, iterationCount: old?.iterationCount ?? 1 },
-    added,
-  )
+  const job = schedule(queue, scheduler, added)
   return [job.id, job.record.delay ?? 0]
 }
 
@@ -97,7 +96,7 @@ export function advanceScheduler(
     template.every === undefined
       ? args.nextMs
       : nextSlot(template, old.nextMs, args.added.job.timestamp)
-  const scheduler = { ...old, nextMs, iterationCount: old.iterationCount + 1 }
+  const scheduler = { ...old, nextMs, suffix: '', iterationCount: old.iterationCount + 1 }
   if (queue.job(jobIdOf(scheduler)) === undefined) return schedule(queue, scheduler, args.added).id
   emit(queue, 'duplicated', 'jobId', jobIdOf(scheduler))
   return null
@@ -143,6 +142,6 @@ function schedule(queue: Queue, scheduler: Scheduler, added: NewJob): Job {
   )
 }
 
-function jobIdOf({ id, nextMs }: Pick<Scheduler, 'id' | 'nextMs'>): string {
-  return `repeat:${id}:${nextMs}`
+function jobIdOf({ id, nextMs, suffix }: Scheduler): string {
+  return `repeat:${id}:${nextMs}${suffix}`
 }
