@@ -29,6 +29,13 @@ test('a job fails with the start of an error that is larger than a request', asy
   expect((await queue.getJob('1'))?.failedReason).toBe('x'.repeat(65_536))
 }, 60_000)
 
+test('a bulk with a job that is too large adds none', async () => {
+  const { queue } = await started(async () => {})
+  const jobs = [1, 2_000_000].map((length) => ({ name: 'job', data: 'x'.repeat(length) }))
+  await expect(queue.addBulk(jobs)).rejects.toMatchObject({ code: 'REQUEST_TOO_LARGE' })
+  expect(await queue.getJobCountByTypes()).toBe(0)
+}, 60_000)
+
 test('a worker whose result does not fit warns, and completes the job once there is space', async () => {
   const warned = Promise.withResolvers<string>()
   const logger = { info() {}, warn: (_: object, message: string) => warned.resolve(message) }

@@ -1,6 +1,7 @@
 // The methods of BullMQ's backend that add, change and remove jobs. Work on any number of jobs is
 // divided into commands that each fit an entry.
 
+import { Buffer } from 'node:buffer'
 import type { IQueueBackend } from 'bullmq'
 import { finite, iterationOf, newJobOf, stateOf, textOf } from './convert.ts'
 import type { QueueClient } from './queue-client.ts'
@@ -9,6 +10,7 @@ import type { Sweep } from './rules/removing.ts'
 import type { Template } from './rules/schedulers.ts'
 import { STEP_JOBS_MAX } from './rules/waiting.ts'
 import { codeOf } from './store/host.ts'
+import { tooLarge, VALUE_BYTES_MAX } from './store/layout.ts'
 
 /** A part of this length is small enough for another program to run it. */
 const BULK_PART_LENGTH = 300 * 1024
@@ -179,6 +181,9 @@ function partsOf(jobs: readonly NewJob[]): NewJob[][] {
     const { name, data = '', opts = '' } = added.job
     const length = JOB_OVERHEAD_LENGTH + name.length + data.length + opts.length
     if (length > freeLength) {
+      // A job that can never fit is refused before any part is added.
+      const bytes = Buffer.byteLength(JSON.stringify(data))
+      if (bytes > VALUE_BYTES_MAX) throw tooLarge(bytes)
       parts.push([])
       freeLength = BULK_PART_LENGTH
     }

@@ -21,7 +21,7 @@ export const RECEIPTS = 'receipt'
 export const RECEIPT_TTL_SECONDS = 600
 
 /** A value of this size fits the default of -max-request-bytes. */
-const VALUE_BYTES_MAX = 1400 * 1024
+export const VALUE_BYTES_MAX = 1400 * 1024
 const ENTRY_BYTES_MAX = 16 * 1024 * 1024
 const COMPRESS_FROM_BYTES = 4096
 const COMPRESSED = 0
@@ -77,9 +77,13 @@ export function encodeEntry(entry: JournalEntry): Encoded {
     const value = Buffer.concat([Buffer.of(COMPRESSED), deflateRawSync(json, { level: 1 })])
     if (value.length <= VALUE_BYTES_MAX) return { entry, value, bytes }
   }
+  throw tooLarge(bytes)
+}
+
+export function tooLarge(bytes: number): RaftbaseError {
   const message =
     "the call is too large: a job's data or result may take 1,400 KiB, and so may a whole flow after compression; store large data elsewhere, or split the flow"
-  throw new RaftbaseError('REQUEST_TOO_LARGE', message, { details: { bytes } })
+  return new RaftbaseError('REQUEST_TOO_LARGE', message, { details: { bytes } })
 }
 
 export function decodeEntry(value: Uint8Array): Encoded {
