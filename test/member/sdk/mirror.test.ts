@@ -69,6 +69,17 @@ test('a delete that finds nothing moves the mirror to its revision without an ev
   expect(outcome).toEqual({ value: [revision, true] })
 })
 
+test('a mirror notices that its watch lags, although reads succeed', async () => {
+  const { program, other, mirror } = await setUp()
+  program.messagesLeft = 0
+  await other.put('elsewhere', 1)
+  await program.pass(13_000)
+  expect(mirror.isCurrent).toBe(true)
+  await other.put('f/a', 2)
+  await program.pass(13_000)
+  expect([shown(mirror), mirror.isCurrent]).toEqual(['f/a=1', false])
+})
+
 test('a stalled mirror delays only writes in its prefix, briefly, and says that it is behind', async () => {
   const { program, kv, mirror } = await setUp()
   program.messagesLeft = 0

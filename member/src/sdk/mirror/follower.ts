@@ -17,6 +17,8 @@ import { abortWith } from '../signals.ts'
 import { bytesOf, Copy } from './copy.ts'
 
 const HEARTBEAT_MS = 1000
+/** Only a confirmation reveals a watch that lags, but it can cost a scan of the prefix. */
+const BEATS_PER_CONFIRMATION = 10
 /** A heartbeat or a write waits this long, which outlasts an election. */
 const WAIT_MS = 2000
 /** A revision whose changes take longer than this has probably changed nothing in the prefix. */
@@ -149,8 +151,10 @@ export class Follower {
 
   /** A watch stays open on a member that is cut off, but a linearizable read fails there. */
   async #beat(): Promise<void> {
+    let beats = 0
     while (await this.#changed.until(() => this.#state === 'watching', this.ended)) {
-      await (this.isCurrent ? this.#readRevision() : this.confirm())
+      const isDue = ++beats % BEATS_PER_CONFIRMATION === 0 || !this.isCurrent
+      await (isDue ? this.confirm() : this.#readRevision())
       const doubts = this.#doubts
       await this.#changed.until(() => this.#doubts > doubts, this.ended, HEARTBEAT_MS)
     }
