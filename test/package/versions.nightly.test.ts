@@ -21,6 +21,7 @@ const BESIDE: Partial<Record<Library, readonly [Packages, Packages?]>> = {
     { fastify: '3', '@fastify/cookie': 'npm:fastify-cookie@5.6.1' },
   ],
   '@nestjs/throttler': [nest('12'), { ...nest('10'), 'reflect-metadata': '0.1' }],
+  bullmq: [{}, { ioredis: '5' }],
   'express-rate-limit': [{ express: '5' }, { express: '4' }],
   'express-session': [{ express: '5', 'cookie-parser': '1' }, { express: '4' }],
   'socket.io': [{ 'socket.io-client': '4' }, { 'socket.io-adapter': '2.5.5' }],

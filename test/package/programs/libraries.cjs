@@ -76,7 +76,8 @@ const USES = {
   },
 
   async bullmq() {
-    const backend = require('raftbase/bullmq').createBackend(cluster, options)
+    const own = { name: randomUUID(), timeoutMs: options.timeoutMs }
+    const backend = require('raftbase/bullmq').createBackend(cluster, own)
     const { Queue, setDefaultBackendFactory, Worker } = require('bullmq')
     setDefaultBackendFactory(backend)
     await new Queue('sums', { connection: {} }).add('double', 21, { attempts: 2, delay: 10 })
