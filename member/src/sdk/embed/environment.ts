@@ -47,8 +47,17 @@ export function withEnvironment(
 /** Throws CONFIG_INVALID. */
 export function withDataDirVariable(settings: MemberSettings, warn: Warn): MemberSettings {
   const given = readVariable(DATA_DIR_VARIABLE)
-  if (given === '' || settings.dataDir !== undefined) return settings
-  return { ...settings, dataDir: chooseDataDir(given, settings, warn) }
+  if (settings.dataDir !== undefined) return settings
+  const usual = `data/${settings.name ?? 'n1'}`
+  const moved = outsideBuild(usual)
+  const dataDir = given === '' ? moved : chooseDataDir(given, moved ?? resolve(usual), warn)
+  return dataDir === undefined ? settings : { ...settings, dataDir }
+}
+
+/** The standalone server of Next.js changes into a directory that the next build deletes. */
+function outsideBuild(usual: string): string | undefined {
+  const project = /^(.*?[\\/])\.next[\\/]standalone(?:[\\/]|$)/.exec(process.cwd())?.[1]
+  return project === undefined || isInUse(resolve(usual)) ? undefined : resolve(project, usual)
 }
 
 /** Warns of each variable that has no effect. No warning shows a value, which may be a secret. */
@@ -86,6 +95,7 @@ export function warnOfWatcher(dataDir: string, warn: Warn): void {
 
 /** A deploy into a new directory or container leaves the default data directory behind. */
 export function warnOfNewStore(defaultDir: string, warn: Warn): void {
+  if (readVariable(DATA_DIR_VARIABLE) !== '') return
   if (readVariable('NODE_ENV') !== 'production' || hasMemberData(defaultDir)) return
   warn(
     'newStore',
@@ -98,11 +108,10 @@ function readVariable(field: string): string {
   return unwrap(process.env[field] ?? '')
 }
 
-function chooseDataDir(given: string, { name = 'n1' }: MemberSettings, warn: Warn): string {
+function chooseDataDir(given: string, fallback: string, warn: Warn): string {
   const field = DATA_DIR_VARIABLE
   const parsed = parseDataDir(given, process.cwd())
   // Version 0.4.0 ignored the variable, so its data is in the default directory.
-  const fallback = resolve(`data/${name}`)
   const hasOtherData = resolve(given) !== fallback && isInUse(fallback)
   if (hasOtherData && parsed.ok && isInUse(parsed.value)) {
     warn(

@@ -109,7 +109,7 @@ export async function start(
   }
   if (join === undefined) {
     const peersExpected = expectsPeers(standalone) ? 'production' : undefined
-    if (host.isShared && settings.dataDir === undefined) warnOfNewStore(config.dataDir, warn)
+    if (host.isShared && given.dataDir === undefined) warnOfNewStore(config.dataDir, warn)
     return launch(config, { ...host, unmanaged: { peersExpected } }, signal)
   }
   const credentials = host.credentials()

@@ -2,7 +2,7 @@
 // print, what they take from their environment, and how they end.
 
 import { execFile } from 'node:child_process'
-import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -95,6 +95,20 @@ test('RAFTBASE_DATA_DIR applies unless it would hide data, and idle variables ar
   // A stray store, as from one start without the variable, does not hide the volume's data.
   await run(`await cluster.kv.increment('count'); ${COUNT}`)
   expect(await run(COUNT, env)).toEqual({ out: '2', warnings: matching(/not the other data/) })
+}, 120_000)
+
+test('a build of Next.js does not delete the data of its standalone server', async () => {
+  const { cwd, run } = await project()
+  writeFileSync(
+    join(cwd, 'server.cjs'),
+    `if (require('node:worker_threads').isMainThread) process.chdir('.next/standalone')`,
+  )
+  for (const out of ['1', '2']) {
+    mkdirSync(join(cwd, '.next/standalone'), { recursive: true })
+    const env = { NODE_OPTIONS: `--require ${join(cwd, 'server.cjs')}` }
+    expect(await run(COUNT, env)).toEqual({ out, warnings: [] })
+    rmSync(join(cwd, '.next'), { recursive: true })
+  }
 }, 120_000)
 
 test('a cluster of one is reported in production and with join, unless it is meant', async () => {
