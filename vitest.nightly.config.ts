@@ -24,7 +24,7 @@ const H2SPEC = ['test/h2spec/*.test.ts']
 const HOSTS = ['test/package/*.nightly.test.ts']
 const GUIDES = ['test/e2e/guides/*.test.ts']
 const RELEASE = ['test/e2e/release/*.test.ts']
-const MUTANTS = ['test/sim/mutants.nightly.test.ts']
+const MUTANTS = ['test/sim/mutants.nightly.test.ts', 'test/member/client/mutants.nightly.test.ts']
 
 const env = { RAFTBASE_TEST_TIER: 'nightly' }
 /** A test that asserts a latency runs alone. */

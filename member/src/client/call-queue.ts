@@ -191,7 +191,8 @@ export class CallQueue {
     const lastFollower = calls.findLastIndex(
       ({ method, place }) => method.isRead !== true && place!.blockedCount > 0,
     )
-    for (const [i, call] of calls.entries()) {
+    for (let i = 0; i < calls.length; i++) {
+      const call = calls[i]!
       markSent(call).isLogged =
         call.method.isRead !== true || (i < lastFollower && isAwaited(call.place!))
     }

@@ -9,6 +9,7 @@ import { type Code, CODES } from '../grpc/status.ts'
 import { BATCH_BYTES_MAX, BATCH_WINDOW } from '../wire/batch-limits.ts'
 import * as wire from '../wire/batch.gen.ts'
 import { decodeRangeRequest, newTxnRequest } from '../wire/kv.gen.ts'
+import { Writer } from '../wire/writer.ts'
 import type { Reply } from './channel.ts'
 import { detailsOf, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
 import { BATCH_PATH, TXN } from './methods.ts'
@@ -19,6 +20,8 @@ const IN_FLIGHT_MAX = 32
 const REFUSED_MS = 1000
 /** On a slow link a larger request looks like a silent member, so it is moved only once for that. */
 const SMALL_BYTES = 16 * 1024
+/** With this much room for each field's tags and lengths, the buffer of a request need not grow. */
+const FIELD_BYTES = 12
 const FORGOTTEN =
   "the members no longer know this client's session, as after a restore: read the key to see whether the write was applied"
 
@@ -146,16 +149,18 @@ export class ClientSession<Call extends Batched> {
   ): Promise<Reply> {
     let deadlineMs = Infinity
     for (const call of calls) if (!call.hasEnded) deadlineMs = Math.min(deadlineMs, call.deadlineMs)
-    const request = wire.encodeBatchRequest({
+    const bytes = isOpening ? 0 : calls.reduce((sum, call) => sum + call.bytes.length, 0)
+    const writer = new Writer(bytes + FIELD_BYTES * (calls.length + 4))
+    wire.writeBatchRequest(writer, {
       client: session.client,
       session: session.number,
       sequence,
       oldestAwaited: this.#awaited[0] ?? 0,
       calls: isOpening ? [] : calls.map(wireCallOf),
     })
-    return this.#sender.channel.call(BATCH_PATH, request, {
+    return this.#sender.channel.call(BATCH_PATH, writer.finish(), {
       timeoutMs: timerMsOf(deadlineMs - this.#sender.clock.monotonicMs()),
-      isRepeatable: isFirst || request.length <= SMALL_BYTES,
+      isRepeatable: isFirst || bytes <= SMALL_BYTES,
       isLastOfTurn: true,
     })
   }
@@ -192,10 +197,11 @@ export class ClientSession<Call extends Batched> {
     // The monotonic clock stands still while the machine sleeps.
     const ageMs = Math.max(clock.monotonicMs() - begun.monotonicMs, clock.wallMs() - begun.wallMs)
     const details = { reason: 'sessionForgotten' }
+    const isUnapplied = ageMs < idleMs / 2
     for (const call of calls) {
-      call.isInDoubt = false
-      if (ageMs < idleMs / 2 || call.method.isRead === true) this.#host.returned(call)
-      else this.#host.failed(call, new RaftbaseError('OUTCOME_UNKNOWN', FORGOTTEN, { details }))
+      call.isInDoubt = !isUnapplied && call.method.isRead !== true
+      if (isUnapplied || !call.isLogged) this.#host.returned(call)
+      else this.#fail(call, new RaftbaseError('OUTCOME_UNKNOWN', FORGOTTEN, { details }))
     }
   }
 
@@ -208,7 +214,8 @@ export class ClientSession<Call extends Batched> {
       (call, i) => call.isLogged && results[i]!.status === undefined && this.#host.isBlocked(call),
     )
     const retried: Call[] = []
-    for (const [i, call] of calls.entries()) {
+    for (let i = 0; i < calls.length; i++) {
+      const call = calls[i]!
       if (call.hasEnded) continue
       const { response, status, sendAlone } = results[i]!
       if (status !== undefined) {

@@ -110,6 +110,7 @@ export class Http2Channel implements Channel {
   ): Promise<Reply> {
     if (this.isClosed) return Promise.resolve({ status: CLOSED, isUnsent: true })
     const connection = this.#connected()
+    if (isLastOfTurn === true) connection.sendSoon()
     return new Promise((resolve) => {
       let message: Uint8Array | undefined
       const call = connection.begin(path, request, { timeoutMs, token, isLocal, isRepeatable })
@@ -136,7 +137,6 @@ export class Http2Channel implements Channel {
         },
         ended: finish,
       })
-      if (isLastOfTurn === true) connection.flush()
     })
   }
 
@@ -401,8 +401,8 @@ class Connection {
     return call
   }
 
-  flush(): void {
-    this.#session.flush()
+  sendSoon(): void {
+    this.#session.sendSoon()
   }
 
   probe(): boolean {

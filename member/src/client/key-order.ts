@@ -4,6 +4,7 @@
 // Each key and each prefix in use has a queue of groups, whose calls do not block each other. The
 // calls put, get, get, put of one key make three groups. A call is free once its groups are all first.
 
+import { Buffer } from 'node:buffer'
 import { asBuffer } from '../../../lib/bytes.ts'
 
 /** Each call is compared with every prefix in use. Further prefixes count as covering all keys. */
@@ -48,7 +49,7 @@ export interface Place<Call> {
   /** This is undefined once the call has been removed. */
   call: Call | undefined
   readonly spans: readonly Span[]
-  readonly groups: Group<Call>[]
+  groups: Group<Call>[]
   /** The number of its groups that are not first in their queue. */
   blockedCount: number
   /** Its index among the open calls. */
@@ -58,7 +59,7 @@ export interface Place<Call> {
 export class KeyOrder<Call> {
   readonly #onFree: (call: Call) => void
   readonly #open: Place<Call>[] = []
-  readonly #keys = new Map<string, Queue<Call>>()
+  #keys = new Map<string, Queue<Call>>()
   readonly #prefixes: Queue<Call>[] = []
 
   /** `onFree` gets each call that ceases to be blocked. It must not add or remove calls. */
@@ -68,8 +69,8 @@ export class KeyOrder<Call> {
 
   add(call: Call, { reads = [], writes = [] }: KeyUse): Place<Call> {
     // Writes come first, because a call that uses a key twice joins its queue only once.
-    const spans = writes.map((range) => this.#spanOf(range, true))
-    for (const range of reads) spans.push(this.#spanOf(range, false))
+    const ranges = writes.length === 0 ? reads : reads.length === 0 ? writes : writes.concat(reads)
+    const spans = ranges.map((range, i) => this.#spanOf(range, i < writes.length))
     const place = { call, spans, groups: [], blockedCount: 0, index: this.#open.length }
     for (const span of spans) {
       const queue = span.isPrefix ? this.#prefixQueue(span) : this.#keyQueue(span)
@@ -91,7 +92,9 @@ export class KeyOrder<Call> {
       else if (group.places.length > 2 * group.openCount) dropRemoved(group.places)
       if (kind === 'overlap' || --queue.ownerCount > 0) continue
       if (queue.span.isPrefix) this.#prefixes.splice(this.#prefixes.indexOf(queue), 1)
-      else this.#keys.delete(queue.span.name)
+      else if (this.#keys.size > 1) this.#keys.delete(queue.span.name)
+      // A map that lived long would keep its entries from the garbage collector (serial-table.ts).
+      else this.#keys = new Map()
     }
   }
 
@@ -118,7 +121,8 @@ export class KeyOrder<Call> {
   #spanOf({ key, rangeEnd }: KeyRange, isWrite: boolean): Span {
     const isPrefix = rangeEnd !== undefined && rangeEnd.length > 0
     const isWidened = isPrefix && this.#prefixes.length >= PREFIXES_MAX
-    return { name: isWidened ? '' : asBuffer(key).toString('latin1'), isPrefix, isWrite }
+    const bytes = key instanceof Buffer ? key : asBuffer(key)
+    return { name: isWidened ? '' : bytes.toString('latin1'), isPrefix, isWrite }
   }
 
   #keyQueue(span: Span): Queue<Call> {
@@ -169,7 +173,9 @@ function join<Call>(place: Place<Call>, queue: Queue<Call>, kind: Group<Call>['k
     if (queue.last !== undefined) queue.last.next = group
     queue.last = group
   }
-  place.groups.push(group)
+  // A push onto an empty array would reserve room for 17 groups.
+  if (place.groups.length === 0) place.groups = [group]
+  else place.groups.push(group)
   if (group.previous !== undefined) place.blockedCount++
   if (kind !== 'overlap') queue.ownerCount++
 }

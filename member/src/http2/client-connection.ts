@@ -178,15 +178,17 @@ export class ClientConnection implements RequestCarrier {
     this.#forget(stream)
   }
 
-  /** Sends the queued requests without waiting for the end of the turn. */
-  flush(): void {
-    if (this.#isScheduled) this.#sendQueued()
+  /** Sends the requests of the running code without waiting for the end of the turn. */
+  sendSoon(): void {
+    if (!this.#isOpen) return
+    this.#isScheduled = true
+    void Promise.resolve().then(() => this.#sendQueued())
   }
 
   #schedule(): void {
     if (this.#isScheduled || !this.#isOpen || this.#queued.size === 0) return
     this.#isScheduled = true
-    this.#options.endOfTurn(() => this.flush())
+    this.#options.endOfTurn(() => this.#sendQueued())
   }
 
   #sendQueued(): void {

@@ -39,6 +39,17 @@ test('the reads and writes of one key are one request, and each has its own resu
   expect([refused.error, methods]).toEqual(['INVALID_ARGUMENT', ['Batch']])
 })
 
+test('a read that a write follows does not show a key long past its deadline', async () => {
+  const { program, kv } = await start()
+  await kv.put('token', '', { ttlSeconds: 1 })
+  await program.pass(5000)
+  const details = { reason: 'overdue' }
+  await expect(Promise.all([kv.get('token'), kv.delete('token')])).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    details,
+  })
+})
+
 test('a turn beyond the limits of a batch is split', async () => {
   const { kv, methods, add } = await start()
   expect((await Promise.all(Array.from({ length: 1100 }, () => add()))).at(-1)).toBe(1100)

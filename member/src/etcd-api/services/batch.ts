@@ -15,6 +15,7 @@ import {
 import { status, type Status } from '../../grpc/status.ts'
 import { checkDelete, checkPut, validateTxn } from '../../mvcc/store.ts'
 import type { ServingMember } from '../../node/facade.ts'
+import { checkInterval } from '../../node/time/overdue.ts'
 import { BATCH_BYTES_MAX, BATCH_CALLS_MAX, BATCH_WINDOW } from '../../wire/batch-limits.ts'
 import * as wire from '../../wire/batch.gen.ts'
 import { decodeRangeRequest } from '../../wire/kv.gen.ts'
@@ -126,11 +127,24 @@ function toBatchWrite(
 ): BatchWrite {
   const invalid = refusalOfShape(request, call.txnOpsMax)
   if (invalid !== undefined) return { refusal: encodeStatus(invalid) }
-  const write = member.requests.checkBatchWrite(one, request, call.caller)
+  const write =
+    whyOverdue(member, request) ?? member.requests.checkBatchWrite(one, request, call.caller)
   if (!(write instanceof RaftbaseError)) return write
   const refusal = failureStatus(write)
   if (refusal === undefined) throw write
   return { refusal: encodeStatus(refusal) }
+}
+
+/** A read that must precede a write travels as a transaction, and must not show an expired key. */
+function whyOverdue(member: ServingMember, request: RequestBody): RaftbaseError | undefined {
+  const op = request.type === 'txn' && request.success.length === 1 ? request.success[0] : undefined
+  try {
+    if (op?.type === 'range') checkInterval(member, op.range)
+    return undefined
+  } catch (error) {
+    if (error instanceof RaftbaseError) return error
+    throw error
+  }
 }
 
 function refusalOfShape(request: RequestBody, opsMax: number): Status | undefined {

@@ -43,7 +43,9 @@ export function checkOverdueTxn(member: Reader, txn: TxnRequest, result: TxnResu
   }
 }
 
-function checkInterval(member: Reader, { key, rangeEnd }: Interval): void {
+/** Acts as `checkOverdue`, for a read that has no rows or has not run yet. */
+export function checkInterval(member: Reader, { key, rangeEnd }: Interval): void {
+  if (overdueLimitMs(member) === undefined) return
   const { store } = member.stateMachine
   const query = { key, rangeEnd, keysOnly: true, limit: EXAMINED_KEYS_MAX }
   const result = store.isCostlyRange(query) ? undefined : store.range(query)
