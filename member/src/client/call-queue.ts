@@ -33,6 +33,10 @@ interface Queued extends Batched {
   /** A call is 'held' by the write gate, and 'refused' while it waits to run its fallback. */
   state: 'held' | 'waiting' | 'sent' | 'refused'
   hasPrefix: boolean
+  readonly serial: number
+  deadlineMs: number
+  /** The timeout starts again at the end of the call's turn, since the program may block until then. */
+  restartMs: number | undefined
   timer: TimerHandle | undefined
   onAbort: (() => void) | undefined
 }
@@ -51,6 +55,7 @@ export class CallQueue {
   readonly #aborts: AbortListeners
   readonly #order = new KeyOrder<Queued>((call) => this.#start(call))
   #writeCount = 0
+  #callCount = 0
   readonly #session: ClientSession<Queued>
   readonly #endOfTurn: (send: () => void) => void
   /** The calls that nothing blocks and that wait for a batch. */
@@ -96,6 +101,8 @@ export class CallQueue {
         isLogged: false,
         hasEnded: false,
         hasPrefix: false,
+        restartMs: this.#gate.isOpen ? timeoutMs : undefined,
+        serial: this.#callCount++,
         fallback,
         resolve,
         reject,
@@ -158,6 +165,11 @@ export class CallQueue {
     this.#isScheduled = false
     const [free, untimed] = [this.#free, this.#untimed]
     this.#untimed = []
+    const nowMs = this.#sender.clock.monotonicMs()
+    for (const call of untimed) {
+      if (call.restartMs !== undefined) call.deadlineMs = nowMs + call.restartMs
+      call.restartMs = undefined
+    }
     let at = 0
     while (at < free.length && this.#session.hasRoom) {
       const [reads, writes] = [new Batch(this.#session.bytesMax), new Batch(this.#session.bytesMax)]
@@ -187,6 +199,7 @@ export class CallQueue {
       this.#sendSingly(calls[0]!, true)
       return
     }
+    calls.sort((a, b) => a.serial - b.serial)
     // A member runs reads after all writes, so a read that a write follows must go through the log.
     const lastFollower = calls.findLastIndex(
       ({ method, place }) => method.isRead !== true && place!.blockedCount > 0,
@@ -280,5 +293,6 @@ function markSent(call: Queued): Queued {
   call.state = 'sent'
   call.timer?.cancel()
   call.timer = undefined
+  call.restartMs = undefined
   return call
 }

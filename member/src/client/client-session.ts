@@ -135,6 +135,10 @@ export class ClientSession<Call extends Batched> {
       const keepsNumber = mayLag || calls.some((call) => call.isInDoubt)
       if (!keepsNumber && this.#maybeReturn(flight, error)) return
       const mayRetry = mayLag || isRetryable(error, true)
+      if (!mayRetry && !keepsNumber) {
+        for (const call of calls) this.#refused(call, error)
+        return
+      }
       for (const call of calls)
         if (!mayRetry || this.#isLate(call, pauseMs)) this.#fail(call, error)
       if (calls.some((call) => !call.hasEnded)) await this.#sender.pause(pauseMs)
@@ -224,6 +228,7 @@ export class ClientSession<Call extends Batched> {
         call.isInDoubt = !isRead && mayHaveHappened(error)
         const mayRetry = i >= lastFollower && isRetryable(error, isRead)
         if (mayRetry && !this.#isLate(call, PAUSE_MS_MIN)) retried.push(call)
+        else if (!mayRetry && i >= lastFollower) this.#refused(call, error)
         else this.#fail(call, error)
       } else if (sendAlone || (!call.isLogged && this.#host.isBlocked(call))) {
         call.isAlone = sendAlone
@@ -232,6 +237,13 @@ export class ClientSession<Call extends Batched> {
     }
     if (retried.length > 0) await this.#sender.pause(PAUSE_MS_MIN)
     for (const call of retried) this.#host.returned(call)
+  }
+
+  /** A read may have been refused only because it travelled with writes. */
+  #refused(call: Call, error: RaftbaseError): void {
+    if (call.method.isRead !== true) return this.#fail(call, error)
+    call.isAlone = true
+    this.#host.returned(call)
   }
 
   #isLate({ deadlineMs }: Call, pauseMs: number): boolean {

@@ -117,14 +117,6 @@ export const TXN: Method<TxnRequest, TxnResponse> = {
   batchKind: batch.BatchCallKind.TXN,
 }
 
-/** A transaction that only compares and reads. */
-export const READ_TXN: typeof TXN = {
-  ...TXN,
-  isIdempotent: true,
-  isRead: true,
-  batchKind: undefined,
-}
-
 export const EXPIRING_TXN: Method<keys.ExpiringTxnRequest, TxnResponse> = {
   path: '/raftbase.Keys/Txn',
   encode: keys.encodeExpiringTxnRequest,

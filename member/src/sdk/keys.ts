@@ -42,7 +42,7 @@ import {
 } from './entry.ts'
 import { ExpiringKeys, type Lifetimes } from './expiring-keys.ts'
 import { type Expiry, type Incremented, TTL } from './expiry.ts'
-import { DELETE_RANGE, type Method, PUT, RANGE, READ_TXN } from '../client/methods.ts'
+import { DELETE_RANGE, type Method, PUT, RANGE } from '../client/methods.ts'
 import {
   absentBeside,
   CALL_KINDS,
@@ -59,7 +59,7 @@ import {
 } from './options.ts'
 import { quietAtClose } from './own-close.ts'
 import { readPages, restOf } from './pages.ts'
-import { type Read, Transaction } from './transaction.ts'
+import { OrderedReader, type Read, Transaction } from './transaction.ts'
 import { TRIM_HISTORY } from './trim-history.ts'
 import { type KeyWrite, operationsOf } from './write-list.ts'
 
@@ -346,31 +346,35 @@ export class Keys {
     checkArgument('kv.transaction', 'work', work, FUNCTION)
     checkOptions('kv.transaction', options, CALL_KINDS)
     using retries = new Retries(this.#caller, this.#conflictQueues, options)
-    // The first read fixes the revision, which may precede this program's writes of other keys.
-    let mayMissWrites = this.#caller.queue.hasWrites
-    const read: Read = (key, revision) => this.#read(key, revision, options)
+    const reader = new OrderedReader(
+      (key, revision) => this.#read(key, revision, options),
+      this.#caller.queue.hasWrites,
+    )
+    const { read } = reader
     for (let nextRead = read; ; ) {
       const transaction = new Transaction(nextRead)
       nextRead = read
+      reader.isStale = false
       let result: T
       try {
         result = await retries.run(() => work(transaction))
       } catch (error) {
-        if (!transaction.isOutdatedBy(error)) throw error
+        if (!reader.isStale && !transaction.isOutdatedBy(error)) throw error
         await retries.afterConflict(undefined)
         continue
       }
       const { compares, writes, lifetimes } = transaction.finish()
-      if (writes.length === 0 && !(mayMissWrites && compares.length > 1)) return result
-      mayMissWrites = false
-      const txn = {
-        compare: compares,
-        success: writes,
-        failure: compares.map(({ key }) => readOf(key)),
+      if (writes.length === 0) {
+        if (!reader.isStale) return result
+        await retries.afterConflict(undefined)
+        continue
       }
-      const response = await (writes.length === 0
-        ? this.#caller.queue.call({ method: READ_TXN, request: txn, reads: compares }, options)
-        : this.#commit(txn, lifetimes, options))
+      const failure = compares.map(({ key }) => readOf(key))
+      const response = await this.#commit(
+        { compare: compares, success: writes, failure },
+        lifetimes,
+        options,
+      )
       if (response.succeeded) return result
       const changed = compares.find((compare, i) => hasChanged(compare, foundAt(response, i)))
       const retry = await retries.afterConflict(changed?.key)

@@ -126,6 +126,31 @@ export class Transaction {
   }
 }
 
+/**
+ * An attempt's first read fixes its revision, which may precede the program's earlier writes of other
+ * keys. This finds that out, by reading each further key once in the order of calls.
+ */
+export class OrderedReader {
+  /** True if a read may have missed such a write. The next attempt will see it. */
+  isStale = false
+  readonly read: Read
+
+  constructor(read: Read, hasEarlierWrites: boolean) {
+    const checked = new Set<string>()
+    this.read = async (key, revision) => {
+      if (!hasEarlierWrites || revision === undefined || checked.has(nameOf(key)))
+        return read(key, revision)
+      checked.add(nameOf(key))
+      const latest = await read(key, undefined)
+      const changedAt = latest.entry.revision || latest.revision
+      if (changedAt <= revision) return latest
+      const found = await read(key, revision)
+      this.isStale ||= found.entry.revision !== latest.entry.revision
+      return found
+    }
+  }
+}
+
 function nameOf(key: Uint8Array): string {
   return Buffer.from(key).toString('latin1')
 }

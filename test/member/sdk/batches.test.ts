@@ -50,6 +50,30 @@ test('a read that a write follows does not show a key long past its deadline', a
   })
 })
 
+test('the writes of a batch keep their order across keys', async () => {
+  const { kv } = await start()
+  const written = await Promise.all(['a', 'a', 'b'].map((key) => kv.put(key, '')))
+  expect(written.map(({ revision }) => revision)).toEqual([3, 4, 5])
+})
+
+test('a read does not fail with the writes of its batch', async () => {
+  const { program, kv } = await start()
+  program.once('Batch', async () => ({
+    status: status('resourceExhausted', 'database space exceeded'),
+  }))
+  const written = outcomeOf(kv.put('text', ''))
+  expect([(await kv.get('text')).value, written.error]).toEqual(['text', 'NO_SPACE'])
+})
+
+test('a program that blocks before its call has left does not use up the timeout', async () => {
+  const { program, add } = await start()
+  program.once('Batch', async () => LOST)
+  const outcome = outcomeOf(add())
+  program.blockedMs += 11_000
+  await program.pass(100)
+  expect(outcome).toEqual({ value: 1 })
+})
+
 test('a turn beyond the limits of a batch is split', async () => {
   const { kv, methods, add } = await start()
   expect((await Promise.all(Array.from({ length: 1100 }, () => add()))).at(-1)).toBe(1100)

@@ -47,18 +47,24 @@ describe.each([2, 3, 4])('at feature level %i', (level) => {
     expect(await run(false)).toEqual(await run(true))
   })
 
-  test('a transaction that only reads sees earlier writes of all its keys', async () => {
-    const { program, kv } = shuffled(level)
-    const slow = Promise.withResolvers<void>()
-    program.once('Batch', (send) => slow.promise.then(send))
-    void kv.put('b', 'new')
-    const read = kv.transaction(async (t) => {
-      await t.get('a')
-      slow.resolve()
-      return (await t.get('b')).value
-    })
-    expect(await read).toBe('new')
-  })
+  test.each(['returns', 'throws'])(
+    'a transaction that %s sees earlier writes of all its keys',
+    async (ending) => {
+      const { program, kv } = shuffled(level)
+      const slow = Promise.withResolvers<void>()
+      program.once('Batch', (send) => slow.promise.then(send))
+      void kv.put('b', 'new')
+      const read = kv.transaction(async (t) => {
+        await t.get('a')
+        slow.resolve()
+        const { value } = await t.get('b')
+        if (value === undefined && ending === 'throws') throw new Error('missing')
+        await Promise.all(Array.from({ length: 200 }, (_, i) => t.get(`${i}`)))
+        return value
+      })
+      expect(await read).toBe('new')
+    },
+  )
 
   test('a lock outlasts the writes under it that were not awaited', async () => {
     const { program, kv } = shuffled(level)
