@@ -204,7 +204,7 @@ export class ClientSession<Call extends Batched> {
     const isUnapplied = ageMs < idleMs / 2
     for (const call of calls) {
       call.isInDoubt = !isUnapplied && call.method.isRead !== true
-      if (isUnapplied || !call.isLogged) this.#host.returned(call)
+      if (!call.isInDoubt) this.#host.returned(call)
       else this.#fail(call, new RaftbaseError('OUTCOME_UNKNOWN', FORGOTTEN, { details }))
     }
   }
