@@ -1,5 +1,6 @@
 // Ends the attempt at an active job, for good or until a later attempt, and retries finished jobs.
 
+import type { Row } from '../store/table.ts'
 import { createJob } from './adding.ts'
 import { deduplicate, finishClaim } from './deduplication.ts'
 import { emit } from './events.ts'
@@ -11,6 +12,9 @@ import { Job, type Queue } from './queue.ts'
 import type { Finished, NewJob, Texts } from './records.ts'
 import { REFUSE } from './refusals.ts'
 import { goesFirst, makeDelayed, makeReady, promoteDue, stepOf } from './waiting.ts'
+
+/** Each log line of an old job is a write. Beyond this many, later completions remove the rest. */
+const RETENTION_WRITES_MAX = 5000
 
 export interface Retention {
   /** With -1, any number of jobs is kept. */
@@ -160,12 +164,13 @@ function applyRetention(
   state: Finished,
   { age, count = -1, limit = 0 }: Retention,
 ): void {
-  if (age !== undefined) {
-    const old = queue.indexUntil(state, queue.nowMs - age * 1000, stepOf(limit))
-    for (const job of queue.jobsAt(old)) discard(job)
+  const writesMax = queue.draft.savepoint + RETENTION_WRITES_MAX
+  const discardAt = (rows: readonly Row<string>[]): void => {
+    for (const job of queue.jobsAt(rows)) if (queue.draft.savepoint < writesMax) discard(job)
   }
+  if (age !== undefined) discardAt(queue.indexUntil(state, queue.nowMs - age * 1000, stepOf(limit)))
   const excess = count > 0 ? queue.count(state) - count : 0
-  if (excess > 0) for (const job of queue.jobsAt(queue.index(state, stepOf(excess)))) discard(job)
+  if (excess > 0) discardAt(queue.index(state, stepOf(excess)))
 }
 
 function discard(job: Job): void {

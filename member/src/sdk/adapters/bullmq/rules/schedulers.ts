@@ -134,7 +134,7 @@ function schedule(queue: Queue, scheduler: Scheduler, added: NewJob): Job {
   const given = JSON.parse(added.job.opts ?? '{}') as { repeat?: { offset?: number | null } }
   const repeat = { ...given.repeat, offset: given.repeat?.offset ?? undefined }
   const opts = JSON.stringify({ ...given, repeat, jobId, delay })
-  const { name, data = added.job.data } = template
+  const { name, data = '{}' } = template
   return createJob(
     queue,
     { ...added, job: { ...added.job, name, data, opts, delay, repeatJobKey: id } },
