@@ -1,15 +1,17 @@
 // One instance of a chat. It is an ordinary Express and Socket.IO application whose accounts,
-// sessions, rate limits, cache and broadcasts are shared by all instances through raftbase.
+// sessions, rate limits, cache, broadcasts and jobs are shared by all instances through raftbase.
 
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { promisify } from 'node:util'
+import { Queue, setDefaultBackendFactory, Worker } from 'bullmq'
 import express, { type ErrorRequestHandler, type Request, type RequestHandler } from 'express'
 import { rateLimit } from 'express-rate-limit'
 import session from 'express-session'
 import { Keyv } from 'keyv'
 import { openCluster, RaftbaseError } from 'raftbase'
+import { createBackend } from 'raftbase/bullmq'
 import { KeyvRaftbase } from 'raftbase/keyv'
 import { ExpressRateLimitStore } from 'raftbase/rate-limit'
 import { SessionStore } from 'raftbase/session'
@@ -84,6 +86,16 @@ io.on('connection', (socket) => {
   socket.emit('welcome', { user, instance: cluster.name })
 })
 
+// A reminder is a delayed job, so it outlives the instance that accepted it.
+setDefaultBackendFactory(createBackend(cluster))
+const reminders = new Queue('reminders')
+const worker = new Worker('reminders', async (job) => io.emit('message', job.data), {
+  connection: {},
+  removeOnComplete: { count: 0 },
+  removeOnFail: { count: 100 },
+})
+worker.on('error', (error) => console.error(error.message))
+
 const requireLogin: RequestHandler = (req, res, next) => {
   if (req.session.user === undefined) res.status(401).send('Log in first.')
   else next()
@@ -114,10 +126,16 @@ app.post('/logout', requireLogin, async (req, res) => {
   res.sendStatus(204)
 })
 
-app.post('/messages', requireLogin, messageLimit, (req, res) => {
+app.post('/messages', requireLogin, messageLimit, async (req, res) => {
   const { text } = req.body ?? {}
   if (!matches(text, /^.{1,500}$/)) return res.status(400).send('Write 1 to 500 characters.')
-  io.emit('message', { user: req.session.user, text })
+  const { user } = req.session
+  const [, seconds, note] = /^\/remind (\d{1,4}) (.+)/.exec(text) ?? []
+  if (note !== undefined) {
+    const reminder = { user: `Reminder from ${user}`, text: note }
+    await reminders.add('remind', reminder, { delay: 1000 * Number(seconds) })
+  }
+  io.emit('message', { user, text })
   return res.sendStatus(204)
 })
 
@@ -143,6 +161,8 @@ console.log(`process ${process.pid} listens on http://${HOST}:${PORT}`)
 
 // If the member fails, the process exits with that error.
 await Promise.race([stopping, cluster.closed])
+await worker.close()
 await io.close()
+await reminders.close()
 // Under PM2, the channel to the parent would keep the process alive.
 process.channel?.unref()

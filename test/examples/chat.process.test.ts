@@ -51,7 +51,7 @@ async function say(page: Page, text: string): Promise<number> {
 }
 
 test.runIf(CHROMIUM !== undefined)(
-  'two users go on talking while the leader is killed, and share sessions, limits and the cache',
+  'two users go on talking while the leader is killed, and share sessions, limits, the cache and jobs',
   async () => {
     const dev = await DevRun.start(join(ROOT, 'examples/chat/server.ts'))
     const browser = await launch()
@@ -86,6 +86,8 @@ test.runIf(CHROMIUM !== undefined)(
     await talk(ada, 'The leader is gone.')
     await talk(bob, 'I can still read you.')
     await dev.until('another leader', () => dev.leader !== leader.name)
+    expect(await say(bob, '/remind 1 tea')).toBe(204)
+    await expectText(ada.getByRole('listitem'), 'Reminder from bob: tea')
     await screenshot(bob, 'chat')
 
     // A request on one instance uses up the limit on the other.

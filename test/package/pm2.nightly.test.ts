@@ -7,7 +7,14 @@ import { expect, test } from 'vitest'
 import { canRunDocument, ROOT } from '../support/documents.ts'
 import { MANIFEST, Project } from './project.ts'
 
-const LIBRARIES = ['express', 'express-rate-limit', 'express-session', 'keyv', 'socket.io']
+const LIBRARIES = [
+  'bullmq',
+  'express',
+  'express-rate-limit',
+  'express-session',
+  'keyv',
+  'socket.io',
+]
 const NODE = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec node "$0"'] as const
 const canRun = canRunDocument('programs with the default ports')
 
