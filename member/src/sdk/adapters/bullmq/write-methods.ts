@@ -70,8 +70,11 @@ export function changeMethods(client: QueueClient) {
   return {
     retryFinishedJob: ({ id = '', opts }, state, resets) =>
       client.run('retryFinished', { ...resets, id, state, lifo: opts.lifo === true }),
-    retryFinishedJobs: (state = 'failed', count = 0, untilMs = clock.wallMs()) =>
-      client.run('retryAllFinished', { state, count, untilMs: finite(untilMs) ?? 0 }),
+    async retryFinishedJobs(state = 'failed', count = 0, untilMs = clock.wallMs()) {
+      // All steps share one time, so that a job that finishes again meanwhile is not retried twice.
+      const args = { state, count, untilMs: finite(untilMs) ?? 0 }
+      for (;;) if ((await client.run('retryAllFinished', args)) === 0) return 0
+    },
     promote: (id) => client.run('promote', { id }),
     promoteJobs: (count = 0) => client.run('promoteJobs', { count }),
     pause: (isPaused) => client.run('setPaused', { isPaused }),
