@@ -38,7 +38,7 @@ export function deduplicate(queue: Queue, added: NewJob, jobId: string): string 
     return undefined
   }
   const claim = claimOf(queue, id)!
-  const untilMs = (extend ? newUntilMs : undefined) ?? claim.untilMs
+  const untilMs = extend && ttl > 0 ? newUntilMs : claim.untilMs
   const holder = queue.job(holderId)
   if (replace && holder?.record.state === 'delayed') {
     holder.erase()

@@ -42,7 +42,9 @@ export function fetchJob(queue: Queue, { token, lockMs, workerName, limiter }: F
     if (queue.draft.misses.size > missCount) queue.jobsAt(queue.index(state, READ_AHEAD_JOBS))
     return {}
   }
-  if (max !== Infinity) countAgainstLimit(queue, Number(meta['duration'] ?? limiter?.duration))
+  // A job that the worker only has to fail does not count.
+  if (max !== Infinity && job.record.deferredFailure === undefined)
+    countAgainstLimit(queue, Number(meta['duration'] ?? limiter?.duration))
   const { attemptsStarted = 0, processedBy } = job.record
   job.move(
     'active',
