@@ -114,6 +114,14 @@ describe.each([
   })
 })
 
+test('a call for many keys delays only the calls on those keys', async () => {
+  const store = storeOf(new FailingProgram())
+  const many = store.setMany(Array.from({ length: 1000 }, (_, i) => ({ key: `k${i}`, value: 'v' })))
+  const last = store.get('k999')
+  expect(await Promise.race([many, store.has('other')])).toBe(false)
+  expect(await last).toBe('v')
+})
+
 test('after too many failed writes to remember, the namespace is deleted', async () => {
   const program = new FailingProgram()
   const store = storeOf(program)

@@ -240,6 +240,21 @@ describe('connection state recovery', () => {
     expect((await Promise.all(claims)).filter(Boolean)).toHaveLength(1)
   })
 
+  test('no offset yields an event from before the socket connected or joined', async () => {
+    const { a, b } = await afterLoss()
+    a.io.emit('before it connected')
+    const client = await connectClient(a.url)
+    for (const { io } of [a, b]) io.to('private').emit('before it joined')
+    await b.io.fetchSockets()
+    a.io.in(client.id).socketsJoin('private')
+    await lose(client, a.io)
+    a.io.to('private').emit('missed')
+    await a.io.fetchSockets()
+    Reflect.set(client.socket, '_lastOffset', a.client.seen[0]![1])
+    expect(await resume(client, b.url)).toBe(true)
+    expect(client.seen.map(([event]) => event)).toEqual(['disconnect', 'missed', 'connect'])
+  })
+
   test('a session that has expired is not recovered', async () => {
     const { a, b } = await afterLoss({ maxDisconnectionDuration: -1 })
     expect(await resume(a.client, b.url)).toBe(false)

@@ -30,7 +30,7 @@ interface Header {
 const ADAPTER = 'raftbase/keyv'
 /** A method for many keys has this many calls in flight. */
 const BATCH_KEYS = 256
-const ONE_STEP = { key: ALL_KEYS, hasSteps: false } as const
+const NAMESPACE = { key: ALL_KEYS, hasSteps: false } as const
 /** A new cluster refuses a TTL with LEVEL_UNSUPPORTED until all its members have started. */
 const CANNOT_STORE = ['REQUEST_TOO_LARGE', 'NO_SPACE', 'LEVEL_UNSUPPORTED'] as const
 const SERIALIZED: Kind = {
@@ -81,7 +81,7 @@ export class KeyvRaftbase {
 
   /** Misses while the cluster is unavailable. */
   get<Value = string>(key: string): Promise<Value | undefined> {
-    return this.#order.run(ONE_STEP, () => this.#get<Value>(key))
+    return this.#order.run({ key: this.#keyOf(key), hasSteps: false }, () => this.#get<Value>(key))
   }
 
   async #get<Value>(key: string): Promise<Value | undefined> {
@@ -102,7 +102,9 @@ export class KeyvRaftbase {
    * request that computed the value still succeeds. The key's earlier value is then deleted.
    */
   set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
-    return this.#order.run(ONE_STEP, () => this.#set(key, value, ttlMs))
+    return this.#order.run({ key: this.#keyOf(key), hasSteps: false }, () =>
+      this.#set(key, value, ttlMs),
+    )
   }
 
   async #set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
@@ -135,7 +137,7 @@ export class KeyvRaftbase {
 
   /** Rejects while the cluster is unavailable, because false would mean that no value exists. */
   delete(key: string): Promise<boolean> {
-    return this.#order.run(ONE_STEP, () => this.#delete(key))
+    return this.#order.run({ key: this.#keyOf(key), hasSteps: false }, () => this.#delete(key))
   }
 
   async #delete(key: string): Promise<boolean> {
@@ -158,7 +160,7 @@ export class KeyvRaftbase {
   async clear(): Promise<void> {
     const prefix = this.#prefix
     try {
-      await this.#order.run(ONE_STEP, () =>
+      await this.#order.run(NAMESPACE, () =>
         this.#stale.replacing(prefix, 'prefix', () => this.#remove({ prefix })),
       )
     } catch (error) {
@@ -179,9 +181,9 @@ export class KeyvRaftbase {
   async setMany<Result = boolean[]>(
     entries: { key: string; value: unknown; ttl?: number | undefined }[],
   ): Promise<Result> {
-    return (await this.#each(entries, ({ key, value, ttl }) =>
-      this.#set(key, value, ttl),
-    )) as Result
+    const keys = entries.map(({ key }) => key)
+    const set = (key: string, i: number) => this.#set(key, entries[i]!.value, entries[i]!.ttl)
+    return (await this.#each(keys, set)) as Result
   }
 
   /** Resolves with whether any key existed for Keyv 5, and with a boolean for each for Keyv 6. */
@@ -195,7 +197,7 @@ export class KeyvRaftbase {
     const prefix = this.#prefix
     let entries: ReturnType<Cluster['kv']['list']> | undefined
     for (;;) {
-      const { done, value: entry } = await this.#order.run(ONE_STEP, () =>
+      const { done, value: entry } = await this.#order.run(NAMESPACE, () =>
         this.#breaker.run((call) =>
           (entries ??= this.#kv.list({ prefix, compacted: 'continue', ...call })).next(),
         ),
@@ -220,9 +222,22 @@ export class KeyvRaftbase {
     return `${this.#root}${keySegment(this.namespace ?? '')}/`
   }
 
-  #each<Item, Result>(items: readonly Item[], work: (item: Item) => Promise<Result>) {
-    const hasSteps = items.length > BATCH_KEYS
-    return this.#order.run({ key: ALL_KEYS, hasSteps }, () => inBatches(items, work))
+  /**
+   * Every key takes its place in the order at once, and waits there for the batch before its own.
+   * All are tried before the first failure is thrown, so that none is left stale unnoticed.
+   */
+  async #each<T>(keys: readonly string[], work: (key: string, i: number) => Promise<T>) {
+    const results: Promise<T>[] = []
+    for (let first = 0; first < keys.length; first += BATCH_KEYS) {
+      const before = first === 0 ? undefined : Promise.allSettled(results.slice(-BATCH_KEYS))
+      for (const [i, key] of keys.slice(first, first + BATCH_KEYS).entries()) {
+        const access = { key: this.#keyOf(key), hasSteps: before !== undefined }
+        const start = () => work(key, first + i)
+        results.push(this.#order.run(access, () => before?.then(start) ?? start()))
+      }
+    }
+    await Promise.allSettled(results)
+    return Promise.all(results)
   }
 
   /** Keyv 6 passes on a key that is a number. */
@@ -261,19 +276,4 @@ function headerOf(line: string): Header {
 /** The circuit breaker has reported the outage, and the stale keys are retried. */
 function ifUnavailable(error: unknown): void {
   if (!isOutage(error)) throw error
-}
-
-/** Every item is tried before the first failure is thrown, so that none is left stale unnoticed. */
-async function inBatches<Item, Result>(
-  items: readonly Item[],
-  work: (item: Item) => Promise<Result>,
-): Promise<Result[]> {
-  const outcomes: PromiseSettledResult<Result>[] = []
-  for (let i = 0; i < items.length; i += BATCH_KEYS) {
-    outcomes.push(...(await Promise.allSettled(items.slice(i, i + BATCH_KEYS).map(work))))
-  }
-  return outcomes.map((outcome) => {
-    if (outcome.status === 'rejected') throw outcome.reason
-    return outcome.value
-  })
 }

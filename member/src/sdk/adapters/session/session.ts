@@ -277,7 +277,8 @@ function answer<T>(result: Promise<T>, callback?: SessionCallback<T>): Promise<T
   }
   const answered: Promise<T> = result.catch((error: Error) => {
     // `req.session.destroy()` drops the promise, and the circuit breaker has reported this failure.
-    if (error instanceof RaftbaseError) answered.catch(() => undefined)
+    // The cluster may come from another copy of the package, which has its own error class.
+    if (error.name === 'RaftbaseError') answered.catch(() => undefined)
     throw withStatus(error)
   })
   return answered

@@ -70,6 +70,21 @@ export class NamespaceAdapter extends ClusterAdapter {
     return new Set(sockets.flatMap(({ rooms }) => Array.from(rooms)))
   }
 
+  override addAll(id: string, rooms: Set<Room>): Promise<void> | void {
+    this.#recovery?.joined(id, rooms)
+    return super.addAll(id, rooms)
+  }
+
+  override del(id: string, room: Room): Promise<void> | void {
+    this.#recovery?.left(id, room)
+    return super.del(id, room)
+  }
+
+  override delAll(id: string): void {
+    this.#recovery?.left(id)
+    super.delAll(id)
+  }
+
   override persistSession(session: SavedSession): void {
     try {
       if (!this.#dropped.delete(session.sid)) this.#recovery?.persist(this.#namespace.name, session)

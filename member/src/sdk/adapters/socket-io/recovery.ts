@@ -28,6 +28,7 @@ interface Body {
   readonly data?: Broadcast
   readonly pid?: string
   readonly session?: SavedSession
+  readonly joins?: readonly (readonly [room: string, Offset])[]
   readonly untilMs?: number
 }
 
@@ -44,6 +45,8 @@ export class Recovery {
   /** This server's envelopes that the topic has not returned yet, by their numbers. */
   readonly #sent = new Map<number, Uint8Array>()
   readonly #claims = new Map<number, () => void>()
+  /** The offset at which each socket joined each room. Its own room stands for its connection. */
+  readonly #joins = new Map<string, Map<string, Offset>>()
   #backlog = this.#newBacklog()
   #number = 0
 
@@ -78,9 +81,25 @@ export class Recovery {
     return { ...packet, data: [...packet.data, offset] }
   }
 
+  /** A recovered socket keeps its earlier offsets. */
+  joined(id: string, rooms: Iterable<string>): void {
+    const { revision, index } = this.#backlog.position
+    const offset = { server: this.#link.id, number: this.#number, revision, index }
+    const joins = this.#joins.get(id) ?? new Map<string, Offset>()
+    for (const room of rooms) if (!joins.has(room)) joins.set(room, offset)
+    this.#joins.set(id, joins)
+  }
+
+  /** Without a room, the socket is gone. */
+  left(id: string, room?: string): void {
+    if (room === undefined) this.#joins.delete(id)
+    else if (room !== id) this.#joins.get(id)?.delete(room)
+  }
+
   persist(namespace: string, session: SavedSession): void {
     const untilMs = systemClock.wallMs() + this.#durationMs
-    this.#post('session', namespace, { pid: session.pid, session, untilMs })
+    const joins = [...(this.#joins.get(session.sid) ?? [])]
+    this.#post('session', namespace, { pid: session.pid, session, joins, untilMs })
   }
 
   /** Resolves with undefined unless the session and every event that it has missed are known. */
@@ -98,28 +117,34 @@ export class Recovery {
     const items = this.#backlog.after(offset).map(({ item }) => item)
     const steps = items.filter((item) => item.pid === pid && item.namespace === namespace)
     const own = steps.findIndex((item) => item.from === this.#link.id && item.number === claim)
-    const { session, untilMs = 0 } = steps[own - 1] ?? {}
+    const { session, joins = [], untilMs = 0 } = steps[own - 1] ?? {}
     if (session === undefined || untilMs < systemClock.wallMs()) return undefined
     if (hasGap(items, offset)) return undefined
+    this.#joins.set(session.sid, new Map(joins))
     return { ...session, missedPackets: this.#missed(namespace, session, offset) }
   }
 
   /** Each event gets an offset of its own, because the connection may be lost again after any. */
-  #missed(namespace: string, { rooms }: SavedSession, offset: Offset): unknown[][] {
+  #missed(namespace: string, { sid, rooms }: SavedSession, offset: Offset): unknown[][] {
     const packets: unknown[][] = []
-    const add = (item: Item, server: string, number: number, position: Position): void => {
+    const joins = this.#joins.get(sid)!
+    const add = (item: Item, position: Position, next: string): void => {
       if (item.data === undefined || item.namespace !== namespace) return
-      if (item.from === offset.server && item.number! <= offset.number) return
       const { opts, packet } = item.data
-      if (opts.rooms.length > 0 && !rooms.some((room) => opts.rooms.includes(room))) return
+      const isAfter = (mark?: Offset) => mark !== undefined && follows(item, position, mark)
+      const through =
+        opts.rooms.length === 0 ? [sid] : opts.rooms.filter((to) => rooms.includes(to))
+      // The client chooses its offset, and must get nothing from before it joined a room.
+      if (!isAfter(offset) || !through.some((room) => isAfter(joins.get(room)))) return
       if (rooms.some((room) => opts.except.includes(room))) return
-      packets.push([...(packet as Packet).data, textOf(server, number, position)])
+      packets.push([...(packet as Packet).data, next])
     }
     for (const entry of this.#backlog.after(offset)) {
-      add(entry.item, offset.server, offset.number, entry)
+      add(entry.item, entry, textOf(offset.server, offset.number, entry))
     }
     for (const [number, bytes] of this.#sent) {
-      add(itemOf(decodeEnvelope(bytes))!, this.#link.id, number, this.#backlog.position)
+      const next = textOf(this.#link.id, number, this.#backlog.position)
+      add(itemOf(decodeEnvelope(bytes))!, { revision: Infinity, index: 0 }, next)
     }
     return packets
   }
@@ -167,6 +192,11 @@ function itemOf(envelope: Envelope): Item | undefined {
   const body = envelope.readBody() as Body
   const isEvent = body.type === MessageType.BROADCAST && isRecoverable(body.data!)
   return kind !== 'message' || isEvent ? { ...body, kind, from, namespace, number } : undefined
+}
+
+function follows(item: Item, { revision, index }: Position, offset: Offset): boolean {
+  if (item.from === offset.server) return item.number! > offset.number
+  return revision > offset.revision || (revision === offset.revision && index > offset.index)
 }
 
 /** Returns true if a server could not write one of its envelopes, as during a long outage. */
