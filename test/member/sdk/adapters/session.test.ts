@@ -17,6 +17,7 @@ import { Browser, expressRoutes, fastifyRoutes, SECRET } from './support/session
 
 const HOUR_MS = 3_600_000
 const MARGIN_MS = HOUR_MS / 100
+const Session = expressSession.Session as unknown as new (request: object) => object
 
 function storeAt(level = 3) {
   const program = new Program(new ApplyingMember({ level }))
@@ -196,6 +197,7 @@ test.each([
   ['/redirect', '/user', 'bob'],
   ['/redirect', '/login/ada', 'bob'],
   ['/save', '/user', 'bob'],
+  ['/file', '/user', 'bob'],
   ['/destroy', '/login/ada', 'nobody'],
 ])(
   'another instance sees the effect of %s after %s once the headers arrive',
@@ -242,12 +244,55 @@ test("load gives one of express-session's own objects, which can be saved", asyn
 
 test('the request that created a session does not undo its logout either', async () => {
   const { store, get, set, destroy } = storeAt()
-  const Session = expressSession.Session as unknown as new (request: object) => object
   const session = new Session({ sessionID: 'a', sessionStore: store })
   await set('a', Object.assign(session, { user: 'ada' }))
   await destroy('a')
   await set('a', Object.assign(session, { wasSlow: true }))
   expect(await get('a')).toBeNull()
+})
+
+test('a login is kept although Passport saves it before it has a lifetime', async () => {
+  const { cluster } = storeAt().program
+  const store = new SessionStore(cluster, { ttlSeconds: ({ left = 0 }) => Number(left) })
+  const session = new Session({ sessionID: 'a', sessionStore: store })
+  await store.set('a', session)
+  await store.set('a', Object.assign(session, { left: 60 }))
+  expect(await store.get('a')).toEqual({ left: 60 })
+  await store.destroy('a')
+  await store.set('a', Object.assign(session, { left: 0 }))
+  await store.set('a', Object.assign(session, { left: 60 }))
+  expect(await store.get('a')).toBeNull()
+})
+
+test('a session near its deadline is renewed when its request begins', async () => {
+  const { store, kv, entries } = storeAt()
+  const { visit, entered, open } = await serve('express-session', store)
+  await visit('/login/ada')
+  const { key } = (await entries())[0]!
+  await kv.touch(key, { ttlSeconds: 2 })
+  const slow = visit('/slow')
+  await entered
+  // A listing waits for the store's earlier operations.
+  await store.ids()
+  expect((await kv.expiry(key))?.remainingMs).toBe(HOUR_MS + MARGIN_MS)
+  open()
+  await slow
+  expect(await store.all()).toMatchObject([{ user: 'ada', wasSlow: true }])
+})
+
+test.each([
+  ['load', {}, {}],
+  ['reload', { headers: {}, session: {} }, {}],
+  ['a WebSocket', { headers: { upgrade: 'websocket' } }, {}],
+  ['a request with disableTouch', { headers: {} }, { disableTouch: true }],
+  ['a request with an absolute lifetime', { headers: {} }, { ttlSeconds: () => 2 }],
+])('%s does not renew a session near its deadline', async (_name, request, options) => {
+  const { program, kv } = storeAt()
+  const store = new SessionStore(program.cluster, options)
+  await kv.put('session/a', JSON.stringify(cookieFor(HOUR_MS)), { ttlSeconds: 2 })
+  store.createSession({ ...request, sessionID: 'a' }, (await store.get('a'))!)
+  await store.ids()
+  expect((await kv.expiry('session/a'))?.remainingMs).toBe(2000)
 })
 
 test('a regenerate whose answer is lost succeeds, and then excludes the old generation', async () => {

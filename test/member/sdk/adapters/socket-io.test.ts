@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Server, type ServerOptions } from 'socket.io'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import {
@@ -51,6 +52,20 @@ test('joins, events, leaves and disconnects take effect in the order of their ca
   const end = [['last'], ['disconnect', 'io server disconnect']]
   await expect.poll(() => a.client.seen).toEqual([['both'], ['local'], ['left'], ...end])
   await expect.poll(() => b.client.seen).toEqual([['both'], ['remote'], ...end])
+})
+
+test('a cluster that takes longer than timeoutMs to open causes no warning', async () => {
+  const { cluster } = new Program(new ApplyingMember({ level: 3 }))
+  const messages = cluster.subscribe('socket.io')
+  await messages.started
+  const warnings: unknown[] = []
+  const logger = { warn: (fields: object) => void warnings.push(fields), info() {} }
+  const adapter = createAdapter(sleep(200, cluster), { logger, timeoutMs: 10 })
+  const io = new Server(createServer(), { adapter })
+  onTestFinished(() => io.close())
+  await messages.next()
+  expect(warnings).toEqual([])
+  await messages.return()
 })
 
 test('remote clients get the same arguments as local ones', async () => {

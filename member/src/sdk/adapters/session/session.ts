@@ -182,11 +182,13 @@ export class SessionStore extends EventEmitter {
 
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the type is express-session's
   createSession<Session = StoredSession>(request: object, session: object): Session {
+    const willTouch = endsWithTouch(request)
     const created = this.#express.createSession.call(this, request, session)
     const id: unknown = Reflect.get(created, 'id')
     this.#storedIds.set(created, id)
     this.#seen.set(created, this.#seen.get(session))
     this.#responses.track(request, id)
+    if (willTouch) this.#renewEarly(String(id), created)
     return created as Session
   }
 
@@ -207,7 +209,8 @@ export class SessionStore extends EventEmitter {
     const isPerRequest = this.#seen.delete(session) && isStored()
     const saved = this.#run({ key: id, hasSteps: true, isPerRequest }, async (keys) => {
       await (isStored() ? keys.replace(id, write) : keys.upsert(id, write))
-      if (request !== undefined) this.#storedIds.set(session, id)
+      // A save without time to live stores nothing, so a later one may still create the session.
+      if (request !== undefined && write.ttlSeconds > 0) this.#storedIds.set(session, id)
     })
     const socket = this.#responses.track(request, id)
     if (socket !== undefined) this.#responses.hold(socket, saved)
@@ -232,6 +235,20 @@ export class SessionStore extends EventEmitter {
     }
     this.#seen.delete(session)
     await this.#renew(id, (keys) => keys.touch(id, write))
+  }
+
+  /** Renews a session past half of its lifetime, which might otherwise end during its request. */
+  #renewEarly(id: string, session: object): void {
+    const seen = this.#seen.get(session)
+    // An application may also turn renewals off by replacing `touch`.
+    const isRolling = this.#isTouchEnabled && this.touch === SessionStore.prototype.touch
+    if (seen === undefined || !isRolling || typeof this.#ttlSeconds === 'function') return
+    const neededMs = maxAgeMsOf(session as StoredSession) ?? 1000 * this.#ttlSeconds
+    if (seen.leftMs >= neededMs / 2) return
+    this.#seen.set(session, undefined)
+    const lifetime = lifetimeOf(neededMs, { hasMargin: true })
+    // The circuit breaker reports a failure, and the end of the request tries again.
+    this.#renew(id, (keys) => keys.touch(id, lifetime)).catch(() => undefined)
   }
 
   /**
@@ -268,6 +285,12 @@ export class SessionStore extends EventEmitter {
       operation(new SessionKeys(this.#breaker.handle.cluster.kv, this.#prefix, call)),
     )
   }
+}
+
+/** Returns false for `load`, `reload` and a WebSocket, which read a session without renewing it. */
+function endsWithTouch(request: { headers?: { upgrade?: string }; session?: unknown }): boolean {
+  const { headers, session } = request
+  return headers !== undefined && headers.upgrade === undefined && session === undefined
 }
 
 function answer<T>(result: Promise<T>, callback?: SessionCallback<T>): Promise<T> | undefined {

@@ -64,10 +64,10 @@ export class Link {
     })
     // The subscription has to precede the first hello, or it could miss the answers.
     this.#breaker.handle.onSettled((failure) => {
-      if (failure === undefined) void this.#listen()
-      else this.#closed.abort()
+      if (failure !== undefined) return this.#closed.abort()
+      void this.#listen()
+      void this.#keepBeating()
     })
-    void this.#keepBeating()
   }
 
   get peerCount(): number {
@@ -204,7 +204,9 @@ export class Link {
 
   async #keepBeating(): Promise<void> {
     while (!this.#closed.signal.aborted) {
-      await this.#beat({ timeoutMs: this.timeoutMs }).catch((error: unknown) => {
+      // A cluster that has just opened may still be adding members, so the hello waits like an event.
+      const options = this.#greetedAtMs === undefined ? {} : { timeoutMs: this.timeoutMs }
+      await this.#beat(options).catch((error: unknown) => {
         if (!this.#closed.signal.aborted) this.report(error)
       })
       await this.#pause(HEARTBEAT_MS)

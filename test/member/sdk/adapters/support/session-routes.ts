@@ -29,6 +29,11 @@ export function expressRoutes(pause: () => Promise<void>): Router {
       Object.assign(request.session, { user: 'bob' }).save()
       response.send('done')
     })
+    .get('/file', (request, response, next) => {
+      Object.assign(request.session, { user: 'bob' }).save((error) =>
+        error ? next(error) : response.sendFile('session-routes.ts', { root: import.meta.dirname }),
+      )
+    })
     .get('/destroy', (request, response) => {
       request.session.destroy(undefined as never)
       response.send('done')
