@@ -96,6 +96,8 @@ export interface BatchWrite {
   readonly call?: BatchCall
   /** Unless it is 0, this replaces the quota of the entry. */
   readonly quotaBytes?: number
+  /** The proposer's estimate of the stored bytes that the write copies. It is not logged. */
+  readonly copiedBytes?: number
   /** The encoded status with which the proposer has refused the write. */
   readonly refusal?: Uint8Array
 }

@@ -33,6 +33,10 @@ export const put = (key: string, value: string, expiry: Partial<keys.PutExpiry> 
     wire.newExpiringPutRequest({ ...span(key), value: Buffer.from(value), ...expiry }),
   ),
 })
+export const rewrite = (key: string) => ({
+  kind: KIND.PUT,
+  request: kv.encodePutRequest(kv.newPutRequest({ ...span(key), ignoreValue: true })),
+})
 export const increment = (key: string) => ({
   kind: KIND.INCREMENT,
   request: keys.encodeIncrementRequest(keys.newIncrementRequest({ ...span(key), by: 1 })),

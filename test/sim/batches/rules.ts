@@ -16,7 +16,7 @@ import { atOnce } from '../../../member/src/mvcc/store.ts'
 import { hashState } from '../../../member/src/node/state-check/state-hash.ts'
 import type { BatchCall } from '../../../member/src/wire/batch.gen.ts'
 import { stateOf } from '../../support/snapshot-files.ts'
-import { BatchRig, get, increment, put, remove, take } from './rig.ts'
+import { BatchRig, get, increment, put, remove, rewrite, take } from './rig.ts'
 
 const MEGABYTE = 'x'.repeat(1_000_000)
 const FULL = 'database space exceeded'
@@ -82,6 +82,13 @@ export const RULES = {
     assert.equal(await rig.send(3, [b, remove('a'), put('d', '')]), `${FULL}, deleted 1, ${FULL}`)
     assert.ok(rig.state.alarms.has('NOSPACE'))
     assert.equal(await rig.send(4, [remove('c8')], { via: 1 }), 'deleted 1')
+  },
+
+  async 'a batch copies a bounded amount of stored values'() {
+    const rig = await BatchRig.started()
+    await rig.send(1, [put('a', MEGABYTE)])
+    const calls = [...Array.from({ length: 6 }, () => rewrite('a')), remove('a')]
+    assert.equal(await rig.send(2, calls), '@3, @4, @5, @6, @7, too many requests, deleted 1')
   },
 
   async 'a write of a range is applied once, and every member keeps its result'() {

@@ -88,13 +88,19 @@ function begin(call: BatchCall, member: ServingMember): void {
   const problem = whyInvalid(message)
   if (problem !== undefined) return call.end(status('invalidArgument', problem))
   const writes: BatchWrite[] = []
+  const context = { caller: call.caller, earlier: writes }
   let hasWide = false
   for (const one of calls) {
     if (one.kind === wire.BatchCallKind.RANGE) reads.push(toRange(decodeRangeRequest(one.request)))
     else {
       const request = decodeWrite(one)
       hasWide ||= isWide(request)
-      writes.push(toBatchWrite(call, member, one, request))
+      const invalid = refusalOfShape(request, call.txnOpsMax)
+      if (invalid !== undefined) writes.push({ refusal: encodeStatus(invalid) })
+      else {
+        const overdue = whyOverdue(member, request)
+        writes.push(toBatchWrite(overdue ?? member.requests.checkBatchWrite(one, request, context)))
+      }
     }
   }
   if (hasWide && writes.length > 1) {
@@ -119,16 +125,7 @@ function whyInvalid({ calls, sequence, oldestAwaited }: wire.BatchRequest): stri
   return `sequence must be one of the ${BATCH_WINDOW} numbers from oldest_awaited on`
 }
 
-function toBatchWrite(
-  call: BatchCall,
-  member: ServingMember,
-  one: wire.BatchCall,
-  request: RequestBody,
-): BatchWrite {
-  const invalid = refusalOfShape(request, call.txnOpsMax)
-  if (invalid !== undefined) return { refusal: encodeStatus(invalid) }
-  const write =
-    whyOverdue(member, request) ?? member.requests.checkBatchWrite(one, request, call.caller)
+function toBatchWrite(write: BatchWrite | RaftbaseError): BatchWrite {
   if (!(write instanceof RaftbaseError)) return write
   const refusal = failureStatus(write)
   if (refusal === undefined) throw write

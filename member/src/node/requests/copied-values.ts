@@ -2,7 +2,7 @@
 // quota sees them. Such a request is a few bytes long but stores the whole value again, so the bound
 // on the bytes of pending requests does not cover it.
 
-import type { RequestBody } from '../../apply/request.ts'
+import type { BatchWrite, RequestBody } from '../../apply/request.ts'
 import { UserShares } from '../../auth/user-shares.ts'
 import type { PutRequest, Store, TxnRequest } from '../../mvcc/store.ts'
 
@@ -13,12 +13,13 @@ export function copiedBytes(request: RequestBody, store: Values): number {
   if (request.type === 'put') return ofPut(request, store)
   if (request.type === 'touch') return ofTouch(request.key, store)
   if (request.type === 'batch') {
-    return request.writes.reduce(
-      (sum, write) => sum + (write.request === undefined ? 0 : copiedBytes(write.request, store)),
-      0,
-    )
+    return copiedByWrites(request.writes)
   }
   return request.type === 'txn' ? ofTxn(request, store) : 0
+}
+
+export function copiedByWrites(writes: readonly BatchWrite[]): number {
+  return writes.reduce((sum, write) => sum + (write.copiedBytes ?? 0), 0)
 }
 
 function ofTouch(key: Uint8Array, store: Values): number {

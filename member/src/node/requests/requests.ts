@@ -29,7 +29,7 @@ import type { Slices } from '../../mvcc/store.ts'
 import { OWN_WORK } from '../auth-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { CallOptions, Consistency } from '../types.ts'
-import { copiedBytes, PendingCopies } from './copied-values.ts'
+import { copiedBytes, copiedByWrites, PendingCopies } from './copied-values.ts'
 import { CostlyReads } from './costly-reads.ts'
 import {
   compactionResult,
@@ -58,6 +58,8 @@ const QUEUED_READ_MS_MAX = 5000
  */
 const RESERVED_PART = 1 / 2
 const RESERVED_PART_FROM_CACHE = 9 / 16
+/** A batch is applied at once, so it takes no more writes that copy values after this many bytes. */
+const BATCH_COPIED_BYTES = 4 * 1024 * 1024
 const CACHE = disposableNumber('cache')
 
 interface RequestsOptions {
@@ -153,7 +155,10 @@ export class Requests {
   checkBatchWrite(
     call: BatchCall,
     write: RequestBody,
-    caller: Caller | undefined,
+    {
+      caller,
+      earlier,
+    }: { readonly caller: Caller | undefined; readonly earlier: readonly BatchWrite[] },
   ): BatchWrite | RaftbaseError {
     const { settings, stateMachine } = this.#options
     this.load.countRequest(write, caller)
@@ -161,9 +166,13 @@ export class Requests {
       whyTooLarge(call.request.length, settings, stateMachine()) ?? this.#check(write, caller)
     if (request instanceof RaftbaseError) return request
     if (request !== write) return { request }
+    const copied = this.#copiedBytes(request, caller)
+    if (copied > 0 && copiedByWrites(earlier) >= BATCH_COPIED_BYTES) {
+      return new RaftbaseError('OVERLOADED', 'the batch copies too many values')
+    }
     const cacheQuotaBytes = this.#cacheQuotaBytes(request)
     const isLower = cacheQuotaBytes < quotaBytesOf(stateMachine(), settings)
-    return { call, request, quotaBytes: isLower ? cacheQuotaBytes : 0 }
+    return { call, request, quotaBytes: isLower ? cacheQuotaBytes : 0, copiedBytes: copied }
   }
 
   /** Resolves once the local state has everything that a read of this consistency must see. */
@@ -248,6 +257,13 @@ export class Requests {
     return Math.max(targetBytes, quotaSparingAllButCache(state, Math.ceil(targetBytes / 32)))
   }
 
+  /** A write without permission copies nothing. */
+  #copiedBytes(request: RequestBody, caller: Caller | undefined): number {
+    const state = this.#options.stateMachine()
+    const bytes = copiedBytes(request, state.store)
+    return bytes > 0 && refusalOfRequest(state, caller, request) === undefined ? bytes : 0
+  }
+
   /** Returns the request, the alarm that takes its place, or the error that rejects it. */
   #check(request: RequestBody, caller: Caller | undefined): RequestBody | RaftbaseError {
     const { settings, proposals } = this.#options
@@ -267,8 +283,8 @@ export class Requests {
       const refusal = whyTxnRefused(request, stateMachine, { caller, keysMax: settings.txnKeysMax })
       if (refusal !== undefined) return refusal
     }
-    const copied = copiedBytes(request, stateMachine.store)
-    if (copied > 0 && refusalOfRequest(stateMachine, caller, request) === undefined) {
+    const copied = this.#copiedBytes(request, caller)
+    if (copied > 0) {
       const isOver = stateMachine.footprintBytes + copied > quotaBytes + settings.proposalBytesMax
       if (isOver && !proposals.isHolding) return historyFull(stateMachine, settings)
     }
@@ -284,15 +300,15 @@ export class Requests {
     if (stateMachine.level < DEADLINE_LEVEL && levelOf(request) >= DEADLINE_LEVEL) {
       return deadlinesUnsupported()
     }
-    const checked = this.#check(request, caller)
+    const checked = request.type === 'batch' ? request : this.#check(request, caller)
     if (checked instanceof RaftbaseError) return checked
     if (checked !== request) return this.#encode(checked, caller)
     const quotaBytes = quotaBytesOf(stateMachine, settings)
     const user = this.#confinedUser(caller)
     const overShare = user === undefined ? undefined : this.storedShares.refusalOf(request, user)
     if (overShare !== undefined) return overShare
-    const copied = copiedBytes(request, stateMachine.store)
-    if (copied > 0 && refusalOfRequest(stateMachine, caller, request) === undefined) {
+    const copied = this.#copiedBytes(request, caller)
+    if (copied > 0) {
       const { proposalBytesMax } = settings
       if (!this.#copies.maybeAdd(copied, proposalBytesMax, user)) {
         return new RaftbaseError('OVERLOADED', 'too many requests are waiting')
