@@ -16,7 +16,8 @@ export const STATES = [
 ] as const satisfies readonly JobType[]
 export const DEDUPLICATION_IDS = ['d1', 'd2']
 
-export const START_MS = Date.UTC(2100, 0, 1, 0, 1)
+/** In the distant future, Redis orders delayed jobs imprecisely. */
+export const START_MS = Date.UTC(2030, 0, 3, 0, 1)
 /** Time advances by even multiples of this, and TTLs are odd ones, so no expiry is a close call. */
 export const GRAIN_MS = 300_000
 

@@ -123,7 +123,8 @@ function nextSlot(
 ): number {
   if (previousMs === undefined && (startDate > 0 || offset === 0)) return Math.max(startDate, nowMs)
   if (previousMs !== undefined && previousMs + every >= nowMs) return previousMs + every
-  return nowMs - ((nowMs - offset) % every) + every
+  const slotMs = nowMs - (nowMs % every) + offset
+  return slotMs > nowMs ? slotMs : slotMs + every
 }
 
 function schedule(queue: Queue, scheduler: Scheduler, added: NewJob): Job {
