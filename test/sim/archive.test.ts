@@ -5,7 +5,7 @@ import { planOf } from '../../member/src/simulator/plan.ts'
 import { runPlan } from './run.ts'
 
 /** This seed hits every counted event. Later seeds run only if a change has shifted its run. */
-const FIRST_SEED = 79
+const FIRST_SEED = 98
 const SEEDS_MAX = 40
 
 test('restores are exact through merges, retention, gaps and two archivers at once', async () => {
