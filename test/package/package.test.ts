@@ -142,7 +142,8 @@ describe('the npm package', () => {
       const program = "console.log(typeof (await import('raftbase')).startMember)"
       expect(run(process.execPath, '--input-type=module', '--eval', program)).toBe('function\n')
     },
-    2 * INSTALL_MS,
+    // npm installs every development dependency and compiles the package.
+    4 * INSTALL_MS,
   )
 
   test.each(['raftbase', 'raftbase/simulator'])('%s refuses an old Node.js in one line', (name) => {
