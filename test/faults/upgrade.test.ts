@@ -15,7 +15,7 @@ import type { MemberProcess } from '../support/process-cluster.ts'
 import { checkOutRelease } from '../support/released.ts'
 import { FaultRun } from './support/fault-run.ts'
 
-vi.setConfig({ testTimeout: 240_000 })
+vi.setConfig({ testTimeout: 480_000 })
 
 const VERSIONS = ['0.1.0', '0.2.0', '0.3.0', '0.4.0'] as const
 

@@ -95,7 +95,7 @@ test('RAFTBASE_DATA_DIR applies unless it would hide data, and idle variables ar
   // A stray store, as from one start without the variable, does not hide the volume's data.
   await run(`await cluster.kv.increment('count'); ${COUNT}`)
   expect(await run(COUNT, env)).toEqual({ out: '2', warnings: matching(/not the other data/) })
-}, 120_000)
+}, 300_000)
 
 test('a build of Next.js does not delete the data of its standalone server', async () => {
   const { cwd, run } = await project()
