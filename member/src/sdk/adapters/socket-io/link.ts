@@ -25,7 +25,7 @@ export interface LinkOptions extends Omit<AdapterOptions, 'prefix'> {
 }
 
 export interface LinkListener {
-  /** Is called first for every envelope, whoever sent it and whoever it is meant for. */
+  /** The link calls this first for every envelope, regardless of its sender and recipient. */
   posted(posted: Posted): void
   received(namespace: string, from: string, body: unknown): void
   /** The subscription has started again, and messages may have been missed. */

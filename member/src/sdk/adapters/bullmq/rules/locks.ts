@@ -8,7 +8,7 @@ import { REFUSE } from './refusals.ts'
 import { schedulerOf } from './schedulers.ts'
 import { makeReady, STEP_JOBS_MAX } from './waiting.ts'
 
-/** BullMQ passes this token to move an active job whoever holds its lock. */
+/** BullMQ passes this token to move an active job without the lock's own token. */
 const ANY_TOKEN = '0'
 
 export interface Held {
