@@ -9,7 +9,7 @@
 
 import type { Duplex } from 'node:stream'
 import { systemTimers, type TimerHandle, type Timers } from '../../../lib/clock.ts'
-import { UserShares } from '../auth/user-shares.ts'
+import { UserShares } from './user-shares.ts'
 import { CLIENT_MEMORY_BYTES_DEFAULT } from '../config/limits.ts'
 import { Account, type Disconnection, type Ledger } from './account.ts'
 

@@ -4,7 +4,7 @@
 // counts towards the share of its user.
 
 import { METHOD_RULES } from '../auth/permission-table.ts'
-import { ANONYMOUS } from '../auth/user-shares.ts'
+import { ANONYMOUS } from '../auth/confined-users.ts'
 import type { Verification } from '../node/auth-node.ts'
 import type { ServingMember } from '../node/facade.ts'
 import { CallPermissions, credentialsOf } from './call-permissions.ts'

@@ -2,7 +2,7 @@
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
-import { UserShares } from '../auth/user-shares.ts'
+import { UserShares } from '../budget/user-shares.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { Admission } from '../node/requests/admission.ts'
 import type { MemberNode, ServingMember } from '../node/facade.ts'

@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { Account } from '../budget/account.ts'
-import type { VerifiedToken } from '../node/auth-node.ts'
+import type { VerifiedToken } from '../wire/verified-token.ts'
 import type { ByteBudget, CallShare } from '../budget/byte-budget.ts'
 import type { GzipScheduler } from './gzip-reader.ts'
 import type { Code, Status } from './status.ts'

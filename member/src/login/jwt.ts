@@ -6,7 +6,8 @@ import { errors, type JWTPayload, jwtVerify, SignJWT } from 'jose'
 import type { Clock } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { JwtConfig } from '../config/auth-config.ts'
-import type { Caller, SignedTokens, Verification, VerifiedToken } from '../node/auth-node.ts'
+import type { Caller, SignedTokens, Verification } from '../node/auth-node.ts'
+import type { VerifiedToken } from '../wire/verified-token.ts'
 
 /** The oldest cached token is evicted first. */
 const VERIFIED_MAX = 10_000

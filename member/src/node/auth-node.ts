@@ -5,6 +5,7 @@
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { Need as NeedOfState } from '../apply/state-machine.ts'
 import type { Caller as CallerOfState } from '../auth/auth-store.ts'
+import type { VerifiedToken } from '../wire/verified-token.ts'
 import type { CallOptions } from './types.ts'
 
 export type Caller = CallerOfState
@@ -71,12 +72,6 @@ export interface SignedTokens {
   sign(caller: Caller): Promise<string | undefined>
   /** Returns undefined for a forged or malformed token. May reject with OVERLOADED. */
   verify(token: string): Verification
-}
-
-/** The claims of a token whose signature is good. Each use must still check the expiry. */
-export interface VerifiedToken {
-  readonly caller: Caller
-  readonly expiresMs: number
 }
 
 /** A cached result comes at once, so that only the first call with a token waits. */

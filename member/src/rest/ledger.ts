@@ -6,7 +6,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyReply, FastifyRequest } from 'fastify'
-import { UserShares } from '../auth/user-shares.ts'
+import { UserShares } from '../budget/user-shares.ts'
 import type { ByteBudget, CallShare } from '../budget/byte-budget.ts'
 import type { CallOptions } from '../node/types.ts'
 

@@ -102,7 +102,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   { root: 'member/src/lease/', facade: ['lessor.ts', 'checkpoints.ts'], ...PURE_STATE },
   {
     root: 'member/src/auth/',
-    facade: ['auth-store.ts', 'permission-table.ts', 'user-shares.ts'],
+    facade: ['auth-store.ts', 'permission-table.ts', 'confined-users.ts'],
     ...PURE_STATE,
   },
   {
@@ -180,6 +180,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       SERIAL_TABLE,
       types('member/src/config/'),
       types('member/src/tls/'),
+      { path: 'member/src/budget/user-shares.ts' },
       { path: 'member/src/raft/' },
       { path: 'member/src/apply/' },
       { path: 'member/src/mvcc/' },
@@ -201,7 +202,6 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/node/' },
       TLS,
       { path: 'member/src/auth/permission-table.ts' },
-      { path: 'member/src/auth/user-shares.ts' },
       LISTENER,
       BUDGET,
       { path: 'member/src/console/' },
@@ -262,7 +262,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       BUDGET,
       { path: 'member/src/http2/' },
       types('member/src/config/'),
-      types('member/src/node/auth-node.ts'),
+      types('member/src/wire/verified-token.ts'),
     ],
   },
   {
@@ -354,7 +354,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'member/src/budget/',
-    imports: [LIB, LIMITS, { path: 'member/src/auth/user-shares.ts' }],
+    imports: [LIB, LIMITS],
   },
   { root: 'member/src/config/limits.ts', imports: [LIB] },
   { root: 'member/src/rest-client/', imports: [LIB, types('member/src/rest/contract.ts')] },

@@ -13,15 +13,15 @@ import {
   refusalOfNeed,
 } from '../../apply/state-machine.ts'
 import type { AuthRefusal, Caller } from '../../auth/auth-store.ts'
-import { confinedUserOf } from '../../auth/user-shares.ts'
+import { confinedUserOf } from '../../auth/confined-users.ts'
 import type {
   AuthNode,
   Credentials,
   LoginOptions,
   NameAndPassword,
   Verification,
-  VerifiedToken,
 } from '../auth-node.ts'
+import type { VerifiedToken } from '../../wire/verified-token.ts'
 import type { CallOptions } from '../types.ts'
 import { authError, loginIndex } from '../requests/outcomes.ts'
 import type { Requests } from '../requests/requests.ts'

@@ -3,7 +3,7 @@
 // on the bytes of pending requests does not cover it.
 
 import type { BatchWrite, RequestBody } from '../../apply/request.ts'
-import { UserShares } from '../../auth/user-shares.ts'
+import { UserShares } from '../../budget/user-shares.ts'
 import type { PutRequest, Store, TxnRequest } from '../../mvcc/store.ts'
 
 type Values = Pick<Store, 'get'>

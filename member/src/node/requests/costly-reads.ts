@@ -5,7 +5,7 @@
 
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { UserShares } from '../../auth/user-shares.ts'
+import { UserShares } from '../../budget/user-shares.ts'
 import type { Slices } from '../../mvcc/store.ts'
 
 /** Each running read holds a list of its rows, and versions that a compaction would remove. */

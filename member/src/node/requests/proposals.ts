@@ -9,7 +9,7 @@
 import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { UserShares } from '../../auth/user-shares.ts'
+import { UserShares } from '../../budget/user-shares.ts'
 import { SerialTable } from '../../serial-table.ts'
 import type { CallOptions } from '../types.ts'
 import type { ProposeRefusal, ProposeResult } from '../../raft/ready.ts'

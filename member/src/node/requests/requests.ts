@@ -24,7 +24,7 @@ import {
   type StateMachine,
 } from '../../apply/state-machine.ts'
 import type { Caller } from '../../auth/auth-store.ts'
-import { confinedUserOf } from '../../auth/user-shares.ts'
+import { confinedUserOf } from '../../auth/confined-users.ts'
 import type { Slices } from '../../mvcc/store.ts'
 import { OWN_WORK } from '../auth-node.ts'
 import type { MemberId } from '../../raft/types.ts'

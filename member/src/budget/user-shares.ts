@@ -1,21 +1,6 @@
 // Keeps one user from using up a limit that all clients share (docs/auth.md#shared-limits). A
-// confined user, which is one without the role root, may hold no more of a limit than it leaves
-// free. No user is confined while authentication is off. Shares are never checked when an entry is
-// applied, so members of different versions still agree.
-
-import type { AuthStore, Caller } from './auth-store.ts'
-
-/** All calls without a login count as this user. No real user has an empty name. */
-export const ANONYMOUS = ''
-
-/** Returns the caller's name if its use of shared limits is bounded. */
-export function confinedUserOf(
-  auth: Pick<AuthStore, 'isEnabled' | 'permissionsOf'>,
-  caller: Caller | undefined,
-): string | undefined {
-  if (!auth.isEnabled || caller === undefined || caller.isOwn === true) return undefined
-  return auth.permissionsOf(caller.user).isRoot ? undefined : caller.user
-}
+// confined user may hold no more of a limit than it leaves free. Shares are never checked when an
+// entry is applied, so members of different versions still agree.
 
 /** Tracks how much of one limit each confined user holds. An undefined user is not confined. */
 export class UserShares {
