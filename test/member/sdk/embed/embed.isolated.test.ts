@@ -181,18 +181,17 @@ test('a member logs only to the given logger, and installs no signal handlers', 
 
 test('a logger that throws, as on a full disk, costs log lines and nothing else', async () => {
   const lines: object[] = []
-  let isFull = true
+  let failuresLeft = 2
   const write = (fields: object, message: string): void => {
-    if (isFull) throw new Error('no space left on device')
+    if (failuresLeft-- > 0) throw new Error('no space left on device')
     lines.push({ ...fields, message })
   }
   const logger = { debug: write, info: write, warn: write, error: write }
   const [member] = await startEmbedded(1, { logger })
   await member.kv.put('a', '1')
-  isFull = false
   await member.close()
   expect(lines).toContainEqual({
-    droppedCount: expect.any(Number),
+    droppedCount: 2,
     message: 'log lines were dropped: the logger threw an error',
   })
 })
