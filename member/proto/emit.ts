@@ -14,7 +14,7 @@ import {
 
 /** The files whose codec is written by hand, each with the modules of its codec and its types. */
 const HAND_WRITTEN: ReadonlyMap<string, { readonly codec: string; readonly types: string }> =
-  new Map([['raft.proto', { codec: './raft-codec.ts', types: '../raft/types.ts' }]])
+  new Map([['raft.proto', { codec: './raft-codec.ts', types: './raft-types.ts' }]])
 
 /** The representation of a field in TypeScript and on the wire. */
 interface Shape {

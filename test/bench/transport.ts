@@ -7,8 +7,8 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { systemClock, systemTimers } from '../../lib/clock.ts'
 import { systemPrng } from '../../lib/prng.ts'
-import type { PeerMessage } from '../../member/src/raft/message.ts'
-import type { Entry, MemberId } from '../../member/src/raft/types.ts'
+import type { PeerMessage } from '../../member/src/wire/raft-message.ts'
+import type { Entry, MemberId } from '../../member/src/wire/raft-types.ts'
 import {
   DEFAULT_TRANSPORT_LIMITS,
   PEER_PROTOCOL_VERSION,

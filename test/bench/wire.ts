@@ -18,8 +18,8 @@ import {
   newTxnRequest,
 } from '../../member/src/wire/kv.gen.ts'
 import { newKeyValue } from '../../member/src/wire/mvcc.gen.ts'
-import type { MsgApp } from '../../member/src/raft/message.ts'
-import type { MemberId } from '../../member/src/raft/types.ts'
+import type { MsgApp } from '../../member/src/wire/raft-message.ts'
+import type { MemberId } from '../../member/src/wire/raft-types.ts'
 import { decodePeerMessage, encodePeerMessage } from '../../member/src/wire/raft-codec.ts'
 import { decodeRequest, encodeRequest, newRequest } from '../../member/src/wire/request.gen.ts'
 import { descriptorOf } from '../member/wire/independent.ts'

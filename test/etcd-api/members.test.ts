@@ -3,7 +3,7 @@
 
 import { rm } from 'node:fs/promises'
 import { describe, expect, test, type TestContext } from 'vitest'
-import type { Membership } from '../../member/src/rest/contract.ts'
+import type { Membership } from '../../member/src/wire/rest-contract.ts'
 import type { Member } from '../../member/src/wire/cluster.gen.ts'
 import { Session } from '../clients/support/etcdctl.ts'
 import { eventually } from '../support/eventually.ts'

@@ -2,7 +2,7 @@
 // space with etcd clients.
 
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { IncrementResult } from '../../member/src/rest/contract.ts'
+import type { IncrementResult } from '../../member/src/wire/rest-contract.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { raftbase } from '../member/cli/support.ts'
 import { EtcdClient } from './support/etcd-client.ts'

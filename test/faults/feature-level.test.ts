@@ -4,7 +4,7 @@
 
 import { fileURLToPath } from 'node:url'
 import { expect, test, vi } from 'vitest'
-import type { Status } from '../../member/src/rest/contract.ts'
+import type { Status } from '../../member/src/wire/rest-contract.ts'
 import { eventually } from '../support/eventually.ts'
 import { IS_NIGHTLY } from '../support/nightly.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'

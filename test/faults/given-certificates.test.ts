@@ -4,7 +4,7 @@
 
 import { expect, test } from 'vitest'
 import type { CertificatePair } from '../../lib/pki/certificate.ts'
-import type { Status } from '../../member/src/rest/contract.ts'
+import type { Status } from '../../member/src/wire/rest-contract.ts'
 import { Scene } from '../operator/support/certificate-scene.ts'
 import {
   createCompanyCa,

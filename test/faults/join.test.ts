@@ -3,7 +3,7 @@
 
 import { rm } from 'node:fs/promises'
 import { afterEach, expect, test } from 'vitest'
-import type { Status } from '../../member/src/rest/contract.ts'
+import type { Status } from '../../member/src/wire/rest-contract.ts'
 import { runCommand } from '../support/command.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'

@@ -6,7 +6,7 @@
 import { rm } from 'node:fs/promises'
 import { expect, test, vi } from 'vitest'
 import { memberIdOf } from '../../lib/contracts/identity.ts'
-import type { Membership, Problem } from '../../member/src/rest/contract.ts'
+import type { Membership, Problem } from '../../member/src/wire/rest-contract.ts'
 import { eventually } from '../support/eventually.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 import { sleep } from './support/duration.ts'

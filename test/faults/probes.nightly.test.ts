@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
-import type { Status } from '../../member/src/rest/contract.ts'
+import type { Status } from '../../member/src/wire/rest-contract.ts'
 import type { TimedResponse } from '../support/asker.ts'
 import { ResponseTimer, slowerThan, summaryOf } from './support/answers.ts'
 

@@ -3,7 +3,7 @@
 // yet.
 
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
-import type { Status } from '../../member/src/rest/contract.ts'
+import type { Status } from '../../member/src/wire/rest-contract.ts'
 import { eventually } from '../support/eventually.ts'
 import { PlainHttp } from '../support/plain-http.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'

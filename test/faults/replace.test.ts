@@ -5,7 +5,7 @@
 import { rm } from 'node:fs/promises'
 import { afterEach, expect, test } from 'vitest'
 import { clusterIdOf, memberIdOf } from '../../lib/contracts/identity.ts'
-import type { Membership, Problem } from '../../member/src/rest/contract.ts'
+import type { Membership, Problem } from '../../member/src/wire/rest-contract.ts'
 import { eventually } from '../support/eventually.ts'
 import { OperatedCluster, TOKEN } from '../support/operated-cluster.ts'
 import type { MemberProcess, ProcessCluster } from '../support/process-cluster.ts'

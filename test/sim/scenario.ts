@@ -3,7 +3,7 @@
 
 import { SeededPrng } from '../../lib/prng.ts'
 import { BASE_SETTINGS, type NodeSettings, nodeSettings } from '../../member/src/node/settings.ts'
-import type { PeerMessage } from '../../member/src/raft/message.ts'
+import type { PeerMessage } from '../../member/src/wire/raft-message.ts'
 import type { Outcome } from '../../member/src/simulator/checkers/history.ts'
 import { allCheckers } from '../../member/src/simulator/checkers/all.ts'
 import { CheckFailure, type Checker } from '../../member/src/simulator/checkers/checker.ts'

@@ -19,7 +19,7 @@ import { openDataDirectory } from '../../member/src/node/start/data-directory.ts
 import type { PeerKnowledge } from '../../member/src/node/start/bootstrap-decision.ts'
 import { MembershipSource } from '../../member/src/node/start/membership-source.ts'
 import { Starter } from '../../member/src/node/start/starter.ts'
-import type { MemberId } from '../../member/src/raft/types.ts'
+import type { MemberId } from '../../member/src/wire/raft-types.ts'
 import { BASE_START } from '../../member/src/node/start/start-plan.ts'
 import {
   type Platform,

@@ -24,7 +24,7 @@ import type {
   SnapshotExport,
 } from '../../member/src/node/types.ts'
 import type { MemberNode, ServingMember } from '../../member/src/node/facade.ts'
-import type { MemberId } from '../../member/src/raft/types.ts'
+import type { MemberId } from '../../member/src/wire/raft-types.ts'
 import { LoadSampler } from '../../member/src/node/usage/load-sampler.ts'
 import { MemoryKeys } from './memory-keys.ts'
 

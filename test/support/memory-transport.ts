@@ -4,8 +4,8 @@
 // cuts and filter decide which messages are lost.
 
 import { RaftbaseError } from '../../lib/errors.ts'
-import type { PeerMessage } from '../../member/src/raft/message.ts'
-import type { MemberId } from '../../member/src/raft/types.ts'
+import type { PeerMessage } from '../../member/src/wire/raft-message.ts'
+import type { MemberId } from '../../member/src/wire/raft-types.ts'
 import type {
   NodeMessage,
   PeerAddress,

@@ -4,7 +4,7 @@
 import { mkdir, rename, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { clusterIdOf, describeInitialCluster } from '../../lib/contracts/identity.ts'
-import type { Status } from '../../member/src/rest/contract.ts'
+import type { Status } from '../../member/src/wire/rest-contract.ts'
 import { eventually } from './eventually.ts'
 import { pollJson } from './poll.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'

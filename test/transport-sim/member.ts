@@ -3,8 +3,8 @@
 // checkers.
 
 import { SeededPrng } from '../../lib/prng.ts'
-import type { PeerMessage } from '../../member/src/raft/message.ts'
-import type { MemberId } from '../../member/src/raft/types.ts'
+import type { PeerMessage } from '../../member/src/wire/raft-message.ts'
+import type { MemberId } from '../../member/src/wire/raft-types.ts'
 import { PEER_PROTOCOL_VERSION, PeerTransport } from '../../member/src/transport/peer-transport.ts'
 import type {
   DropReason,

@@ -2,10 +2,10 @@
 // sending process and a sequence number within that process.
 
 import type { Prng } from '../../lib/prng.ts'
-import type { PeerMessage } from '../../member/src/raft/message.ts'
-import type { Entry, MemberId } from '../../member/src/raft/types.ts'
+import type { PeerMessage } from '../../member/src/wire/raft-message.ts'
+import type { Entry, MemberId } from '../../member/src/wire/raft-types.ts'
 import type { NodeMessage } from '../../member/src/transport/transport.ts'
-import { encodeNodeMessage } from '../../member/src/wire/node-codec.ts'
+import { encodeNodeMessage } from '../../member/src/transport/node-codec.ts'
 import { encodePeerMessage } from '../../member/src/wire/raft-codec.ts'
 
 /** The identity of a message. */

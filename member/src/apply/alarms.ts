@@ -2,7 +2,7 @@
 // member, and all members obey it until it is cleared. A member's knowledge of its own quota and
 // disk is in node/status.ts.
 
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import type * as wire from '../wire/request.gen.ts'
 
 export interface RaisedAlarm {

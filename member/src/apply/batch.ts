@@ -3,7 +3,7 @@
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { intervalKind, type TxnOp, type TxnRequest } from '../mvcc/store.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import { type BatchCall, BatchCallKind, decodeExpiringPutRequest } from '../wire/batch.gen.ts'
 import * as keys from '../wire/keys.gen.ts'
 import * as kv from '../wire/kv.gen.ts'

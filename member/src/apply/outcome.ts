@@ -3,7 +3,7 @@
 import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { DeleteResult, PutResult, RefusalReason, TxnResult } from '../mvcc/store.ts'
-import type { ConfState } from '../raft/types.ts'
+import type { ConfState } from '../wire/raft-types.ts'
 import type { RaisedAlarm } from './alarms.ts'
 import type { Login } from './request.ts'
 

@@ -18,7 +18,7 @@ import {
   type PutRequest,
   type TxnRequest,
 } from '../mvcc/store.ts'
-import type { ConfState, MemberId } from '../raft/types.ts'
+import type { ConfState, MemberId } from '../wire/raft-types.ts'
 import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
 import { type BulkRequest, type BulkWrite, executeInSlices } from './bulk-writes.ts'
 import { ClientSessions } from './client-sessions.ts'

@@ -4,7 +4,7 @@
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { type RestorerOptions, StoreRestorer } from '../mvcc/restore.ts'
 import type { Store } from '../mvcc/store.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import { isMalformed } from '../wire/reader.ts'
 import { decodeStateHeader } from '../wire/state.gen.ts'
 import { toAlarm } from './alarms.ts'

@@ -8,7 +8,7 @@
 import type { AuthState } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { ChunkOptions, StoreSnapshot } from '../mvcc/store.ts'
-import type { MemberId, SnapshotMeta } from '../raft/types.ts'
+import type { MemberId, SnapshotMeta } from '../wire/raft-types.ts'
 import { type ClientSessionsState, encodeStateHeader } from '../wire/state.gen.ts'
 import { fromAlarm, type RaisedAlarm } from './alarms.ts'
 import { fromAuthState } from './auth-convert.ts'

@@ -5,7 +5,7 @@
 
 import { Buffer } from 'node:buffer'
 import { BackupFailure, isFailure } from '../backup/failure.ts'
-import type { Entry } from '../raft/types.ts'
+import type { Entry } from '../wire/raft-types.ts'
 import { entrySize, readEntry, writeEntry } from '../wire/raft-codec.ts'
 import { isMalformed, malformed, Reader } from '../wire/reader.ts'
 import { Writer } from '../wire/writer.ts'

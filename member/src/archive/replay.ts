@@ -9,7 +9,7 @@ import { BackupFailure, isFailure } from '../backup/failure.ts'
 import type { Progress } from '../backup/progress.ts'
 import type { StorageContext } from '../backup/storage.ts'
 import { applyEntry } from '../node/loop/apply-entry.ts'
-import type { Entry } from '../raft/types.ts'
+import type { Entry } from '../wire/raft-types.ts'
 import { loadBase, tooNew } from './base-file.ts'
 import {
   type LogFile,

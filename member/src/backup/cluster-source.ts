@@ -13,7 +13,7 @@ import {
 } from '../rest-client/cluster-client.ts'
 import { isAuthRefusal, type MemberClient, ProblemError } from '../rest-client/member-client.ts'
 import type { Download } from '../rest-client/request.ts'
-import type { Status } from '../rest/contract.ts'
+import type { Status } from '../wire/rest-contract.ts'
 import { PortableSnapshotDecoder } from '../wal/portable-snapshot.ts'
 import { BackupFailure, isFailure } from './failure.ts'
 

@@ -8,7 +8,7 @@ import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { NodeInfo, NodeStatus } from '../node/types.ts'
 import type { MemberNode, MemberView } from '../node/facade.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import {
   decodeFigures,
   encodeFigures,

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import type { Timers } from '../../../lib/clock.ts'
 import type { LoadSample } from '../node/usage/load-sampler.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import { isCount, parse } from './figures.ts'
 
 const ROUND_MS = 500

@@ -2,7 +2,7 @@
 // Instances of different versions exchange reports during a deploy, so fields may only be added.
 
 import { quorumOf } from '../../../lib/health.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 
 /** The program of a `stopping` instance has had a signal. That of a `closed` one makes no more calls. */
 export type Phase = 'running' | 'stopping' | 'closed'

@@ -3,7 +3,7 @@
 // and it is removed. The number of voters is odd except between these steps. This module does no I/O.
 
 import { quorumOf } from '../../../lib/health.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import { isServing, type Report } from './report.ts'
 
 /** A voter that has been silent for this long is replaced, if another instance can take its seat. */

@@ -1,7 +1,7 @@
 // The text and table cells for usage and for the versions of a key. The console and the commands
 // `top` and `history` share them, so that their wording matches.
 
-import type { KeyHistory, KeyVersion, Usage } from '../rest/contract.ts'
+import type { KeyHistory, KeyVersion, Usage } from '../wire/rest-contract.ts'
 import { type Bytes, bytesOf, escapeKey } from './bytes.ts'
 import { formatBytes, formatCount, listed } from './format.ts'
 

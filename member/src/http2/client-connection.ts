@@ -4,7 +4,7 @@
 
 import type { Buffer } from 'node:buffer'
 import type { Duplex } from 'node:stream'
-import { SerialTable } from '../serial-table.ts'
+import { SerialTable } from '../../../lib/serial-table.ts'
 import { ClientStream, type RequestCarrier, type ResponseReader } from './client-stream.ts'
 import { Failure, unpadded } from './failure.ts'
 import { FrameReader } from './frame-reader.ts'

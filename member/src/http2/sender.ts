@@ -4,7 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { Duplex } from 'node:stream'
-import { SerialTable } from '../serial-table.ts'
+import { SerialTable } from '../../../lib/serial-table.ts'
 import { ClosedStreams } from './closed-streams.ts'
 import { BOUNDS } from './failure.ts'
 import type { FloodGuard } from './flood-guard.ts'

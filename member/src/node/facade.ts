@@ -4,7 +4,7 @@
 
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { StateMachine } from '../apply/state-machine.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import type { AuthNode } from './auth-node.ts'
 import type { Access } from './auth/access.ts'
 import type { LogFeed } from './feed/log-feed.ts'

@@ -9,7 +9,7 @@ import {
   describeInitialCluster,
   memberIdOf as idOf,
 } from '../../../lib/contracts/identity.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 
 export interface Identity {
   /** 16 lower-case hex digits. */

@@ -1,7 +1,7 @@
 // The committed log as a member hands it to an archiver, one page at a time.
 
 import { crc32 } from 'node:zlib'
-import type { Entry, Index } from '../raft/types.ts'
+import type { Entry, Index } from '../wire/raft-types.ts'
 
 export interface LogRequest {
   /** The page begins after this index. Without one, it begins at the head and has no entries. */

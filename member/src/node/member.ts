@@ -5,7 +5,7 @@
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { ApplyOutcome, StateMachine, ApplyResult } from '../apply/state-machine.ts'
 import { ROOT, OWN_WORK } from './auth-node.ts'
-import type { HardState, MemberId, SoftState, Term } from '../raft/types.ts'
+import type { HardState, MemberId, SoftState, Term } from '../wire/raft-types.ts'
 import { type InitialState, RawNode } from '../raft/raw-node.ts'
 import { Access } from './auth/access.ts'
 import { Applier } from './loop/applier.ts'

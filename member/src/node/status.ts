@@ -3,7 +3,7 @@
 
 import { disposableUsage, type StateMachine } from '../apply/state-machine.ts'
 import type { RawNode } from '../raft/raw-node.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import type { PeerConnectionStatus } from '../transport/transport.ts'
 import { STORAGE_FORMAT_VERSION } from '../wal/metadata.ts'
 import type { Identity } from './identity.ts'

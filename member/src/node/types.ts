@@ -3,7 +3,7 @@
 import type { TlsStatus } from '../tls/holder.ts'
 import type { Caller } from '../auth/auth-store.ts'
 import type { KeyValue as StoredKeyValue } from '../mvcc/store.ts'
-import type { MemberId, Role } from '../raft/types.ts'
+import type { MemberId, Role } from '../wire/raft-types.ts'
 import type { DisposableUsage } from '../wire/disposable.ts'
 
 export type MemberPhase =

@@ -2,7 +2,7 @@
 
 import { handleVoteResp, tickElection } from './election.ts'
 import { stepFollower } from './follower.ts'
-import type { Message } from './message.ts'
+import type { Message } from '../wire/raft-message.ts'
 import { expireReads } from './read-index.ts'
 import { becomeFollower } from './roles.ts'
 import type { RaftState } from './state.ts'

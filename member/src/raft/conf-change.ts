@@ -5,7 +5,7 @@
 //    {} (leave)              voters 1 2 4
 
 import { invariant } from '../../../lib/assert.ts'
-import type { ConfChange, ConfChangeSingle, ConfState, MemberId } from './types.ts'
+import type { ConfChange, ConfChangeSingle, ConfState, MemberId } from '../wire/raft-types.ts'
 
 /** The reason why a change cannot be applied to a configuration. */
 type ConfChangeProblem =

@@ -1,7 +1,7 @@
 // The settings of the Raft core. Times are in ticks, whose length only the driver knows.
 
 import { invariant } from '../../../lib/assert.ts'
-import type { MemberId } from './types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 
 export interface RaftConfig {
   /** The ID of this member. */

@@ -2,9 +2,15 @@
 // member does not use it for its log, where trace events become structured fields.
 
 import { unreachable } from '../../../lib/assert.ts'
-import type { LocalMessage, Message, MsgVote, MsgVoteResp, PeerMessage } from './message.ts'
+import type {
+  LocalMessage,
+  Message,
+  MsgVote,
+  MsgVoteResp,
+  PeerMessage,
+} from '../wire/raft-message.ts'
 import type { TraceEvent } from './trace.ts'
-import type { ConfChange, ConfState, Entry, MemberId } from './types.ts'
+import type { ConfChange, ConfState, Entry, MemberId } from '../wire/raft-types.ts'
 
 /** Returns a member's display name. The default is its ID without leading zeros. */
 export type NameOf = (id: MemberId) => string

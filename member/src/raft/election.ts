@@ -24,7 +24,7 @@
 //
 // Vote messages also carry the sender's commit index, as explained at `learnCommit`.
 
-import type { MsgTimeoutNow, MsgVote, MsgVoteResp } from './message.ts'
+import type { MsgTimeoutNow, MsgVote, MsgVoteResp } from '../wire/raft-message.ts'
 import { jointVotes } from './quorum.ts'
 import {
   becomeCandidate,
@@ -35,7 +35,7 @@ import {
   retrySoon,
 } from './roles.ts'
 import type { RaftState } from './state.ts'
-import type { Index, MemberId, Term } from './types.ts'
+import type { Index, MemberId, Term } from '../wire/raft-types.ts'
 
 /**
  * True if this member leads, or has heard its leader within the election timeout and has not lost

@@ -3,11 +3,11 @@
 import { invariant } from '../../../lib/assert.ts'
 import { isMember } from './conf-change.ts'
 import { noteLeaderMessage, handleTimeoutNow, handleLeaderLost, tickElection } from './election.ts'
-import type { Message, MsgApp, MsgHeartbeat, MsgSnap } from './message.ts'
+import type { Message, MsgApp, MsgHeartbeat, MsgSnap } from '../wire/raft-message.ts'
 import { expireReads } from './read-index.ts'
 import { becomeFollower } from './roles.ts'
 import type { RaftState } from './state.ts'
-import type { Index, MemberId } from './types.ts'
+import type { Index, MemberId } from '../wire/raft-types.ts'
 
 export function stepFollower(state: RaftState, message: Message): void {
   switch (message.type) {

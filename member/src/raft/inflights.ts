@@ -2,7 +2,7 @@
 // message's last index and size, limited by both count and bytes.
 
 import { invariant } from '../../../lib/assert.ts'
-import type { Index } from './types.ts'
+import type { Index } from '../wire/raft-types.ts'
 
 export class Inflights {
   readonly #countMax: number

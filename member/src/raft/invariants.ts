@@ -5,7 +5,7 @@
 import { invariant } from '../../../lib/assert.ts'
 import { checkConfState } from './conf-change.ts'
 import type { RaftState } from './state.ts'
-import type { Index, MemberId, Role, Term } from './types.ts'
+import type { Index, MemberId, Role, Term } from '../wire/raft-types.ts'
 
 /** The values of one state that `checkTransition` compares with a later state. */
 export interface Observation {

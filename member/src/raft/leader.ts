@@ -1,13 +1,13 @@
 // Handles a leader's messages and ticks. Responses update the peer's progress, and may commit
 // entries, confirm reads or complete a leadership transfer.
 
-import type { Message, MsgAppResp, MsgHeartbeatResp, MsgSnapStatus } from './message.ts'
+import type { Message, MsgAppResp, MsgHeartbeatResp, MsgSnapStatus } from '../wire/raft-message.ts'
 import type { Progress } from './progress.ts'
 import { handleRoundAck } from './read-index.ts'
 import { broadcastHeartbeat, flushAppends, maybeCommit } from './replication.ts'
 import { becomeFollower } from './roles.ts'
 import type { RaftState } from './state.ts'
-import type { MemberId } from './types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 
 export function stepLeader(state: RaftState, message: Message): void {
   const progress = state.tracker.get(message.from)

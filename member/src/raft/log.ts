@@ -6,7 +6,7 @@
 //    logStart 5 | 6 7 8 9      persisted 8, committed 8, applying 8, applied 7
 
 import { invariant } from '../../../lib/assert.ts'
-import type { Entry, Index, SnapshotMeta, Term } from './types.ts'
+import type { Entry, Index, SnapshotMeta, Term } from '../wire/raft-types.ts'
 
 /** The size that is counted for an entry in addition to its data. */
 const ENTRY_OVERHEAD_BYTES = 32

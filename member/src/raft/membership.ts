@@ -10,7 +10,7 @@ import type { ProposeRefusal } from './ready.ts'
 import { appendEntry, flushAppends, maybeCommit } from './replication.ts'
 import { becomeFollower } from './roles.ts'
 import type { RaftState } from './state.ts'
-import type { ConfChange, Index } from './types.ts'
+import type { ConfChange, Index } from '../wire/raft-types.ts'
 
 const NO_BYTES = new Uint8Array(0)
 

@@ -10,9 +10,9 @@
 // stored. This copy is in memory. The driver keeps it across restarts in the data directory
 // (docs/decisions/consensus.md#0010).
 
-import type { PeerMessage } from './message.ts'
+import type { PeerMessage } from '../wire/raft-message.ts'
 import type { Tracker } from './tracker.ts'
-import type { Index, MemberId, Term } from './types.ts'
+import type { Index, MemberId, Term } from '../wire/raft-types.ts'
 
 export interface Watermark {
   /** The highest term in which this peer has sent a message, or 0. */

@@ -6,7 +6,7 @@
 // - `snapshot`: A snapshot is in flight, and the leader sends no entries.
 
 import { Inflights } from './inflights.ts'
-import type { Index, MemberId } from './types.ts'
+import type { Index, MemberId } from '../wire/raft-types.ts'
 
 interface ProgressOptions {
   readonly id: MemberId

@@ -2,7 +2,7 @@
 // result of a vote. A joint quorum is a majority of each half. Clusters are small, so counting is
 // faster than sorting.
 
-import type { MemberId } from './types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 
 type VoteResult = 'won' | 'lost' | 'pending'
 

@@ -7,11 +7,11 @@ import { stepCandidate, tickCandidate } from './candidate.ts'
 import { countLateVote, handleVote, hearsLeader, learnCommit, refuseVote } from './election.ts'
 import { stepFollower, tickFollower } from './follower.ts'
 import { stepLeader, tickLeader } from './leader.ts'
-import type { Message, MsgVote, MsgVoteResp } from './message.ts'
+import type { Message, MsgVote, MsgVoteResp } from '../wire/raft-message.ts'
 import { handleReadIndex, handleReadIndexResp } from './read-index.ts'
 import { becomeFollower } from './roles.ts'
 import type { RaftState } from './state.ts'
-import type { MemberId } from './types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 
 /** Advances the core's logical clock by one tick. */
 export function tick(state: RaftState): void {

@@ -11,7 +11,7 @@ import { checkDeep, checkState, checkTransition, observe } from './invariants.ts
 import type { Observation } from './invariants.ts'
 import { startTransfer } from './leader.ts'
 import { appendConfChange, applyUpTo } from './membership.ts'
-import type { Message } from './message.ts'
+import type { Message } from '../wire/raft-message.ts'
 import { noteContact, step, tick } from './raft.ts'
 import { maybeBeginRound, requestRead } from './read-index.ts'
 import type {
@@ -37,7 +37,7 @@ import type {
   Role,
   SoftState,
   Term,
-} from './types.ts'
+} from '../wire/raft-types.ts'
 
 export type { Watermark } from './peer-watermarks.ts'
 export { applyConfChange } from './conf-change.ts'

@@ -5,12 +5,12 @@
 // The reads of one event loop turn share a round, and confirming a round also confirms all earlier
 // ones.
 
-import type { MsgReadIndex, MsgReadIndexResp } from './message.ts'
+import type { MsgReadIndex, MsgReadIndexResp } from '../wire/raft-message.ts'
 import { jointVotes } from './quorum.ts'
 import type { ReadRequest } from './read-rounds.ts'
 import { broadcastHeartbeat } from './replication.ts'
 import type { RaftState } from './state.ts'
-import type { Index, MemberId } from './types.ts'
+import type { Index, MemberId } from '../wire/raft-types.ts'
 
 /** Starts a local read, which ends in exactly one of Ready's `readStates` and `refusedReads`. */
 export function requestRead(state: RaftState, context: string): void {

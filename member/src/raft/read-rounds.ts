@@ -2,7 +2,7 @@
 // to confirm its leadership. On a follower, they wait for the leader's response. This module does
 // not send or receive messages.
 
-import type { Index, MemberId } from './types.ts'
+import type { Index, MemberId } from '../wire/raft-types.ts'
 
 export interface ReadRequest {
   /** The member that requested the read, which may be the leader itself. */

@@ -2,8 +2,16 @@
 // The driver takes one Ready per event loop turn and reports its progress with advance(). It may
 // take the next Ready while an earlier one is still being fsynced.
 
-import type { PeerMessage } from './message.ts'
-import type { Entry, HardState, Index, MemberId, SnapshotMeta, SoftState, Term } from './types.ts'
+import type { PeerMessage } from '../wire/raft-message.ts'
+import type {
+  Entry,
+  HardState,
+  Index,
+  MemberId,
+  SnapshotMeta,
+  SoftState,
+  Term,
+} from '../wire/raft-types.ts'
 import type { TraceEvent } from './trace.ts'
 
 export interface ReadState {

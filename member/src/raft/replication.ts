@@ -4,7 +4,7 @@
 // commits of one event loop turn share one message per peer.
 
 import { invariant } from '../../../lib/assert.ts'
-import type { ConfChange, Entry, Index, SnapshotMeta } from './types.ts'
+import type { ConfChange, Entry, Index, SnapshotMeta } from '../wire/raft-types.ts'
 import { entryBytes } from './log.ts'
 import type { Progress } from './progress.ts'
 import type { RaftState } from './state.ts'

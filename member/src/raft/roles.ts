@@ -5,7 +5,7 @@ import { invariant } from '../../../lib/assert.ts'
 import { appendNoOp, countOwnFsync } from './replication.ts'
 import { refuseReads } from './read-index.ts'
 import type { RaftState } from './state.ts'
-import type { MemberId, Role, Term } from './types.ts'
+import type { MemberId, Role, Term } from '../wire/raft-types.ts'
 
 interface FollowOptions {
   readonly term: Term

@@ -7,7 +7,7 @@ import type { RaftConfig } from './config.ts'
 import { isVoter } from './conf-change.ts'
 import { RaftLog } from './log.ts'
 import type { LogPosition } from './log.ts'
-import type { PeerMessage } from './message.ts'
+import type { PeerMessage } from '../wire/raft-message.ts'
 import { ReadRounds } from './read-rounds.ts'
 import type { ReadState } from './ready.ts'
 import type { TraceEvent } from './trace.ts'
@@ -22,7 +22,7 @@ import type {
   Role,
   SnapshotMeta,
   Term,
-} from './types.ts'
+} from '../wire/raft-types.ts'
 
 /**
  * The state that a member recovers from its disk. It is empty for a member that has yet to join.

@@ -1,6 +1,6 @@
 // The core does not log. It emits one trace event per state change, and the driver logs them.
 
-import type { ConfState, Index, MemberId, Role, SnapshotMeta, Term } from './types.ts'
+import type { ConfState, Index, MemberId, Role, SnapshotMeta, Term } from '../wire/raft-types.ts'
 
 export type TraceEvent =
   | {

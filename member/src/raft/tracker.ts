@@ -3,7 +3,7 @@
 import { Progress } from './progress.ts'
 import { majorityValue } from './quorum.ts'
 import type { RaftConfig } from './config.ts'
-import type { ConfState, Index, MemberId } from './types.ts'
+import type { ConfState, Index, MemberId } from '../wire/raft-types.ts'
 
 interface TrackerMoment {
   readonly now: number

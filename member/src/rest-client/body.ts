@@ -3,7 +3,7 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Readable } from 'node:stream'
 import { systemTimers, type Timers } from '../../../lib/clock.ts'
-import type { Problem } from '../rest/contract.ts'
+import type { Problem } from '../wire/rest-contract.ts'
 import { RequestError } from './request-error.ts'
 
 export interface RestResponse {

@@ -5,7 +5,7 @@
 import { defined } from '../../../lib/defined.ts'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import { reasonOf } from '../../../lib/net/connection-reason.ts'
-import type { Membership, Nodes, Problem } from '../rest/contract.ts'
+import type { Membership, Nodes, Problem } from '../wire/rest-contract.ts'
 import { isRefused } from './connection-errors.ts'
 import type { ClientLogin, ClientTls } from './credentials.ts'
 import {

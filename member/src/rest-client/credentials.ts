@@ -4,7 +4,7 @@
 import { whyUntrusted } from '../../../lib/tls/dialled-certificate.ts'
 import { SPEAKS_NO_TLS, dialProblem } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/validation.ts'
-import type { Problem } from '../rest/contract.ts'
+import type { Problem } from '../wire/rest-contract.ts'
 
 export interface ClientTls {
   /** The CAs in PEM format. If this is undefined, those of Node.js are trusted. */

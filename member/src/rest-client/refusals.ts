@@ -2,7 +2,7 @@
 // IDs and flags in place of fields. Programs get the problem document itself (`-o json`).
 
 import { whyUnreadable, whyUnwritable } from '../../../lib/config/text-file.ts'
-import type { Node } from '../rest/contract.ts'
+import type { Node } from '../wire/rest-contract.ts'
 
 /**
  * A problem document, or an error of the command itself. Variable details are fields beside

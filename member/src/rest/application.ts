@@ -1,7 +1,7 @@
 // The interface through which the REST API and the probes reach the program of a managed member.
 
 import type { ApplicationReport } from '../../../lib/contracts/application.ts'
-import type { ActivateMachineRequest, Status } from './contract.ts'
+import type { ActivateMachineRequest, Status } from '../wire/rest-contract.ts'
 
 export interface Application {
   /** Returns the latest report without waiting for the program. */

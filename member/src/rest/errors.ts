@@ -6,7 +6,7 @@ import { Buffer } from 'node:buffer'
 import type { FastifyReply } from 'fastify'
 import { DOCS_URL } from '../../../lib/addresses.ts'
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
-import type { Problem } from './contract.ts'
+import type { Problem } from '../wire/rest-contract.ts'
 
 /** A whole response, which Fastify, the probe listener or a bare socket can send. */
 export interface BufferedResponse {

@@ -4,7 +4,7 @@
 import { Type } from 'typebox'
 import { showTime } from '../../../lib/point-in-time.ts'
 import type { MemberNode, ServingMember } from '../node/facade.ts'
-import { type Expiry, positiveInteger } from './contract.ts'
+import { type Expiry, positiveInteger } from '../wire/rest-contract.ts'
 
 /** This is about 285 years, the most that the state machine accepts. */
 const TTL_SECONDS_MAX = 9_000_000_000

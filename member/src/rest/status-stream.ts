@@ -9,7 +9,7 @@ import { UserShares } from '../budget/user-shares.ts'
 import type { ByteBudget } from '../budget/byte-budget.ts'
 import type { MemberNode } from '../node/facade.ts'
 import { type Application, applicationField } from './application.ts'
-import type { StatusEvent } from './contract.ts'
+import type { StatusEvent } from '../wire/rest-contract.ts'
 import { EventStream, formatEvent, HEARTBEAT_MS } from './event-stream.ts'
 
 interface Watcher {

@@ -6,7 +6,7 @@ import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { type Identity, identityOf, memberIdOf } from '../node/identity.ts'
 import { requestIn } from '../apply/request.ts'
 import type { StateMachine } from '../apply/state-machine.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import {
   type AcknowledgedAddress,
   type AcknowledgedChange,

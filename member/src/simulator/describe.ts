@@ -1,6 +1,6 @@
 // Formats messages and log lines for the timeline.
 
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import { describeMessage } from '../raft/describe.ts'
 import { decodeNodeMessage, decodePeerMessage } from '../wire/raft-codec.ts'
 

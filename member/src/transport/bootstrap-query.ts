@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import type { Timers } from '../../../lib/clock.ts'
 import { NAME_LENGTH_MAX } from '../config/limits.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import { type PeerNetwork, requestOn, type ServerResponse } from './socket.ts'
 
 export const MEMBER_PATH = '/raftbase/member'

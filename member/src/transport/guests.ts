@@ -2,7 +2,7 @@
 // when they joined. The leader may be one of them. A limited number are treated as ordinary peers
 // while they are connected, until the membership includes them.
 
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import type { PeerIdentity } from './options.ts'
 import type { Peer } from './peer.ts'
 

@@ -4,7 +4,7 @@
 
 import type { ErrorCode } from '../../../lib/errors.ts'
 import type { CertificateFault } from '../../../lib/tls/validation.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import { decodeEvidence, encodeEvidence, type Evidence } from './evidence.ts'
 import type { PeerIdentity } from './options.ts'
 

@@ -4,7 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import type { CertificateRefusal } from '../../../lib/tls/validation.ts'
 import type { HandshakeFailure, RefusedCaller } from '../tls/secure-server.ts'
 import type { OpenedLink } from './dialer.ts'

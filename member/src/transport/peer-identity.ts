@@ -1,6 +1,6 @@
 // Defines the identity that a member sends in every handshake, for itself and for the other side.
 
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import type { Evidence } from './evidence.ts'
 
 export interface PeerIdentity {

@@ -5,7 +5,7 @@
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { Prng } from '../../../lib/prng.ts'
-import type { MsgAppResp } from '../raft/message.ts'
+import type { MsgAppResp } from '../wire/raft-message.ts'
 import { Dial, type OpenedLink } from './dialer.ts'
 import type { Frame } from './frame.ts'
 import type { KnownMembers } from './handshake.ts'

@@ -5,7 +5,7 @@
 import type { Buffer } from 'node:buffer'
 import type { Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import type { Refusal } from './handshake.ts'
 import { sendProblem, type Upload } from './listener.ts'
 import type { PeerIdentity, TransportLimits, TransportLog } from './options.ts'

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import { helloFields, SNAPSHOT_PATH } from './handshake.ts'
 import type { PeerIdentity, TransportLimits } from './options.ts'
 import { decodeProblem, PROBLEM_BYTES_MAX, problemError } from './problem.ts'

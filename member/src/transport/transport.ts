@@ -2,8 +2,8 @@
 // queues and never blocks. `peer-transport.ts` implements it over TCP, and tests and the simulator
 // have their own implementations.
 
-import type { PeerMessage } from '../raft/message.ts'
-import type { MemberId, Term } from '../raft/types.ts'
+import type { PeerMessage } from '../wire/raft-message.ts'
+import type { MemberId, Term } from '../wire/raft-types.ts'
 
 export type { Evidence } from './evidence.ts'
 export type { PeerIdentity } from './peer-identity.ts'

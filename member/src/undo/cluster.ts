@@ -13,7 +13,7 @@ import { DEADLINES, RANGE, type Method } from '../client/methods.ts'
 import { isLoopback, isWildcard } from '../config/address.ts'
 import { type ClusterAccess, describeFailed, type Failed } from '../rest-client/cluster-client.ts'
 import { lacksRoute, MemberClient, ProblemError } from '../rest-client/member-client.ts'
-import type { Node, Revision } from '../rest/contract.ts'
+import type { Node, Revision } from '../wire/rest-contract.ts'
 import { newRangeRequest, type ResponseHeader } from '../wire/kv.gen.ts'
 import type { KeyRange } from './scope.ts'
 

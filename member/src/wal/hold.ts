@@ -2,7 +2,7 @@
 // segments tells the next start that there was a hold. Older versions ignore that file.
 
 import { join } from 'node:path'
-import type { Index } from '../raft/types.ts'
+import type { Index } from '../wire/raft-types.ts'
 import type { FileSystem } from './file-system.ts'
 import { removeIfPresent } from './files.ts'
 import type { SegmentHeader } from './segment.ts'

@@ -1,7 +1,7 @@
 // Maps log indexes to places in segments. Segments are append-only, so they also contain entries
 // that later records replaced. The index sees every record in order and forgets such entries.
 
-import type { Index } from '../raft/types.ts'
+import type { Index } from '../wire/raft-types.ts'
 import type { LogRecord } from './record.ts'
 import type { SegmentHeader } from './segment.ts'
 

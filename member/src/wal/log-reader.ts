@@ -3,7 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import { join } from 'node:path'
-import type { Index } from '../raft/types.ts'
+import type { Index } from '../wire/raft-types.ts'
 import { Reader } from '../wire/reader.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
 import { withFile } from './files.ts'

@@ -3,7 +3,7 @@
 // cannot represent a truncation at or below the snapshot, so it receives a reset to the snapshot
 // instead.
 
-import type { Entry, HardState, Index, SnapshotMeta, Term } from '../raft/types.ts'
+import type { Entry, HardState, Index, SnapshotMeta, Term } from '../wire/raft-types.ts'
 import type { LogRecord } from './record.ts'
 import { type SegmentHeader, walCorrupt } from './segment.ts'
 

@@ -7,7 +7,7 @@ import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { RaftbaseError, hasCode } from '../../../lib/errors.ts'
-import type { MemberId } from '../raft/types.ts'
+import type { MemberId } from '../wire/raft-types.ts'
 import { mustFsync, removeIfPresent, withFile } from './files.ts'
 import type { FileSystem } from './file-system.ts'
 

@@ -16,7 +16,7 @@ import { Buffer } from 'node:buffer'
 import { crc32 } from 'node:zlib'
 import { invariant } from '../../../lib/assert.ts'
 import { asBuffer } from '../../../lib/bytes.ts'
-import type { Entry, HardState, SnapshotMeta } from '../raft/types.ts'
+import type { Entry, HardState, SnapshotMeta } from '../wire/raft-types.ts'
 import {
   decodeHardState,
   decodeSnapshotMeta,

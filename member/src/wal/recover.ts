@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { join } from 'node:path'
 import type { Prng } from '../../../lib/prng.ts'
-import type { HardState, Index, SnapshotMeta, Term } from '../raft/types.ts'
+import type { HardState, Index, SnapshotMeta, Term } from '../wire/raft-types.ts'
 import type { FileHandle, FileSystem } from './file-system.ts'
 import { removeIfPresent } from './files.ts'
 import { HOLD_FILE } from './hold.ts'

@@ -6,7 +6,7 @@
 import { Buffer } from 'node:buffer'
 import { crc32 } from 'node:zlib'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { HardState, Index, MemberId, Term } from '../raft/types.ts'
+import type { HardState, Index, MemberId, Term } from '../wire/raft-types.ts'
 import type { FileHandle } from './file-system.ts'
 
 export const PAGE_BYTES = 4096

@@ -15,7 +15,7 @@ import { createHash, type Hash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { unreachable } from '../../../lib/assert.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { SnapshotMeta } from '../raft/types.ts'
+import type { SnapshotMeta } from '../wire/raft-types.ts'
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../wire/raft-codec.ts'
 import { isMalformed } from '../wire/reader.ts'
 

@@ -11,7 +11,7 @@ import type {
   HardState,
   MemberId,
   SnapshotMeta,
-} from '../raft/types.ts'
+} from './raft-types.ts'
 import { Reader, malformed } from './reader.ts'
 import { Writer, varintSize } from './writer.ts'
 

@@ -4,8 +4,8 @@
 // Decoded byte fields are views into the input.
 
 import { unreachable } from '../../../lib/assert.ts'
-import type { MsgApp, MsgAppResp, PeerMessage } from '../raft/message.ts'
-import type { Entry, MemberId, SnapshotMeta, Term } from '../raft/types.ts'
+import type { MsgApp, MsgAppResp, PeerMessage } from './raft-message.ts'
+import type { Entry, MemberId, SnapshotMeta, Term } from './raft-types.ts'
 import {
   delimitedSize,
   entrySize,
@@ -33,7 +33,7 @@ export {
   writeEntry,
   writeSnapshotMeta,
 } from './log-codec.ts'
-export { decodeNodeMessage, encodeNodeMessage } from './node-codec.ts'
+export { decodeNodeMessage, encodeNodeMessage } from '../transport/node-codec.ts'
 
 /** Tags of the members of PeerMessage.body: field number << 3 | 2. */
 const BODY_TAGS = {

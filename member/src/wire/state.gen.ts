@@ -2,9 +2,9 @@
 // rewrites it.
 
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
-import type { SnapshotMeta } from '../raft/types.ts'
 import { readPermission, type Permission, writePermission } from './auth.gen.ts'
 import { readSnapshotMeta, writeSnapshotMeta } from './raft-codec.ts'
+import type { SnapshotMeta } from './raft-types.ts'
 import { Reader, ZERO_ID } from './reader.ts'
 import {
   readLeaseGrant,

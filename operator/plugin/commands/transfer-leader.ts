@@ -2,7 +2,7 @@
 // leader.
 
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
-import type { Status, TransferResult } from '../../../member/src/rest/contract.ts'
+import type { Status, TransferResult } from '../../../member/src/wire/rest-contract.ts'
 import { findCluster, podNamed } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure, isFailure } from '../failure.ts'

@@ -11,7 +11,7 @@ import {
   request,
   type RestRequest,
 } from '../../../member/src/rest-client/request.ts'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { memberHost, PORTS } from '../../src/api/names.ts'
 import { PODS } from '../../src/api/resource-types.ts'
 import { type MemberPod, podNamed, podsOf, statusHint } from '../cluster.ts'

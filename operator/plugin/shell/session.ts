@@ -8,7 +8,7 @@ import type {
   KeyList,
   Nodes,
   PutResult,
-} from '../../../member/src/rest/contract.ts'
+} from '../../../member/src/wire/rest-contract.ts'
 import { Failure, isFailure } from '../failure.ts'
 import { objectIn } from '../kube/streams.ts'
 import type { Members } from '../members/members.ts'

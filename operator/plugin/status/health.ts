@@ -2,7 +2,7 @@
 // members report now, and advises what to do.
 
 import { faultToleranceOf } from '../../../lib/health.ts'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { type Condition, conditionOf } from '../../src/api/conditions.ts'
 import { withoutManualLink } from '../../src/api/manual-links.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'

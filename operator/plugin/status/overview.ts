@@ -2,7 +2,7 @@
 // members add detail if the user's permissions and the network allow, and a note says what is
 // missing.
 
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import type { MemberStatus, RaftCluster } from '../../src/api/raft-cluster.ts'
 import { clientPodsOf, type MemberPod } from '../cluster.ts'
 import type { Advice } from '../command.ts'

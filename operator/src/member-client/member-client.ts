@@ -3,7 +3,7 @@
 
 import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import type { ClientStatus } from '../../../lib/contracts/client-pod.ts'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 
 export type ArchiverResponse =
   | { readonly kind: 'answered'; readonly report: ArchiveReport }

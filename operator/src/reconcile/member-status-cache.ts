@@ -4,7 +4,7 @@
 
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
 import type { MemberResponse, MemberClient } from '../member-client/member-client.ts'
 import type { MemberReport, MemberObservation, PodFacts, StorageReport } from './observed.ts'

@@ -5,7 +5,7 @@ import { type AlarmChange, ALARMS_MAX } from '../../../member/src/apply/alarms.t
 import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const idOf = (n: number): MemberId => String(n).padStart(16, '0') as MemberId
 const URLS = { peerUrls: [], clientUrls: [], apiUrls: [] }

@@ -11,7 +11,7 @@ import {
   type Caller,
 } from '../../../member/src/auth/auth-store.ts'
 import { OWN_WORK } from '../../../member/src/node/auth-node.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId
 const RECORD = { id: ID, name: 'n1', version: '0.2.0', level: 1 }

@@ -13,7 +13,7 @@ import {
 import { type Need, refusalOfNeed, StateMachine } from '../../../member/src/apply/state-machine.ts'
 import type { AuthChange, Caller } from '../../../member/src/auth/auth-store.ts'
 import type { TxnOp, TxnRequest } from '../../../member/src/mvcc/store.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId
 const URLS = { peerUrls: [], clientUrls: [], apiUrls: [] }

@@ -8,7 +8,7 @@ import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.t
 import { DeadlineIndex } from '../../../member/src/mvcc/deadline-index.ts'
 import { atOnce } from '../../../member/src/mvcc/store.ts'
 import { hashState } from '../../../member/src/node/state-check/state-hash.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const id = '0000000000000001' as MemberId
 const CLUSTER = {

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId
 const URLS = { peerUrls: [], clientUrls: [], apiUrls: [] }

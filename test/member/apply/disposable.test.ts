@@ -7,7 +7,7 @@ import { isBulk, StateMachine } from '../../../member/src/apply/state-machine.ts
 import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
 import { atOnce } from '../../../member/src/mvcc/store.ts'
 import { hashState } from '../../../member/src/node/state-check/state-hash.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const id = '0000000000000001' as MemberId
 const CLUSTER = {

@@ -8,7 +8,7 @@ import {
   type MemberRecord,
   StateMachine,
 } from '../../../member/src/apply/state-machine.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId
 const [FIRST, SECOND] = ['00000000000000aa', '00000000000000bb'] as [string, string]

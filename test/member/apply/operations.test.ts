@@ -10,7 +10,7 @@ import {
 } from '../../../member/src/apply/request.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import type { AuthChange } from '../../../member/src/auth/auth-store.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId
 const NO_URLS = { peerUrls: [], clientUrls: [], apiUrls: [] }

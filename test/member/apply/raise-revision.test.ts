@@ -8,7 +8,7 @@ import {
   type RequestBody,
 } from '../../../member/src/apply/request.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const id = '0000000000000001' as MemberId
 const CLUSTER = {

@@ -5,7 +5,7 @@
 import type { Prng } from '../../../lib/prng.ts'
 import type { RequestBody } from '../../../member/src/apply/request.ts'
 import { encodeRequest, FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import type {
   Compare,
   DeleteRequest,

@@ -6,7 +6,7 @@ import { encodeRequest, type RequestBody } from '../../../member/src/apply/reque
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
 import type { AuthChange, Caller } from '../../../member/src/auth/auth-store.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId
 const URLS = { peerUrls: [], clientUrls: [], apiUrls: [] }

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { encodeRequest } from '../../../member/src/apply/request.ts'
 import { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId
 const LENGTH_BYTES = 4

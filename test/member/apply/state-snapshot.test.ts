@@ -11,7 +11,7 @@ import {
 } from '../../../member/src/apply/request.ts'
 import { type MemberRecord, StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
-import type { ConfState } from '../../../member/src/raft/types.ts'
+import type { ConfState } from '../../../member/src/wire/raft-types.ts'
 import { confStateOf, memberId } from '../raft/cluster.ts'
 
 const TERM = 7

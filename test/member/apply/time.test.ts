@@ -9,7 +9,7 @@ import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.t
 import type { Caller } from '../../../member/src/auth/auth-store.ts'
 import { OWN_WORK } from '../../../member/src/node/auth-node.ts'
 import { hashState } from '../../../member/src/node/state-check/state-hash.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const id = '0000000000000001' as MemberId
 const CLUSTER = {

@@ -22,7 +22,7 @@ import {
   type LogRequest,
 } from '../../../member/src/node/log-page.ts'
 import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
-import type { Entry } from '../../../member/src/raft/types.ts'
+import type { Entry } from '../../../member/src/wire/raft-types.ts'
 import { simLogger } from '../../../member/src/simulator/environment/log.ts'
 import { EPOCH_MS, SimProcess } from '../../../member/src/simulator/environment/process.ts'
 import { World } from '../../../member/src/simulator/environment/world.ts'

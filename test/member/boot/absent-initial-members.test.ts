@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from 'vitest'
 import { absentInitialMemberCheck } from '../../../member/src/boot/absent-initial-members.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 test.each([
   ['leader', 'voter', '', 29, 0],

@@ -4,7 +4,7 @@
 import { rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
 

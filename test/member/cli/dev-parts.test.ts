@@ -13,7 +13,7 @@ import { findLeadership, type MemberView, renderViews } from '../../../member/sr
 import { parseLogLine, renderLogLine } from '../../../member/src/cli/output/log-line.ts'
 import { renderTable } from '../../../member/src/cli/output/table.ts'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 
 let directory = ''
 beforeEach(() => {

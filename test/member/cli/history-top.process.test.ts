@@ -2,7 +2,7 @@
 // members with authentication on. The tests share the cluster and run in order.
 
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import type { KeyHistory } from '../../../member/src/rest/contract.ts'
+import type { KeyHistory } from '../../../member/src/wire/rest-contract.ts'
 import { EtcdClient } from '../../etcd-api/support/etcd-client.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'

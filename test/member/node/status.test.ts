@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
 import { BASE_SETTINGS, nodeSettings } from '../../../member/src/node/settings.ts'
 import { whyNotReady } from '../../../member/src/node/status.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import { ELECTION_MS, type Host, MemberCluster, put } from '../../support/member-cluster.ts'
 
 test('a leader reports what its disk lacks, which peer is silent, and how many keys it has', async () => {

@@ -8,10 +8,10 @@ import type {
   MsgVote,
   MsgVoteResp,
   PeerMessage,
-} from '../../../member/src/raft/message.ts'
+} from '../../../member/src/wire/raft-message.ts'
 import { RawNode } from '../../../member/src/raft/raw-node.ts'
 import type { Ready } from '../../../member/src/raft/ready.ts'
-import type { ConfState, Entry, HardState } from '../../../member/src/raft/types.ts'
+import type { ConfState, Entry, HardState } from '../../../member/src/wire/raft-types.ts'
 import { bytesOf, confStateOf, memberId } from './cluster.ts'
 
 /** The tests' election timeout in ticks. A follower's randomized timeout is 10 to 19. */

@@ -5,8 +5,8 @@
 
 import { invariant } from '../../../lib/assert.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { PeerMessage } from '../../../member/src/raft/message.ts'
-import type { ConfChangeSingle } from '../../../member/src/raft/types.ts'
+import type { PeerMessage } from '../../../member/src/wire/raft-message.ts'
+import type { ConfChangeSingle } from '../../../member/src/wire/raft-types.ts'
 import { Cluster, confStateOf, memberId, memberNumber } from './cluster.ts'
 import type { Member } from './cluster.ts'
 

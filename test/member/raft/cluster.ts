@@ -5,7 +5,7 @@
 import { invariant } from '../../../lib/assert.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { RaftConfig } from '../../../member/src/raft/config.ts'
-import type { Message, PeerMessage } from '../../../member/src/raft/message.ts'
+import type { Message, PeerMessage } from '../../../member/src/wire/raft-message.ts'
 import { RawNode } from '../../../member/src/raft/raw-node.ts'
 import type { Progress, Ready } from '../../../member/src/raft/ready.ts'
 import type {
@@ -16,7 +16,7 @@ import type {
   MemberId,
   SnapshotMeta,
   Term,
-} from '../../../member/src/raft/types.ts'
+} from '../../../member/src/wire/raft-types.ts'
 
 export function memberId(number: number): MemberId {
   return number.toString(16).padStart(16, '0') as MemberId

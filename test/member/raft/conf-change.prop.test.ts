@@ -16,7 +16,7 @@ import type {
   ConfChangeSingle,
   ConfState,
   MemberId,
-} from '../../../member/src/raft/types.ts'
+} from '../../../member/src/wire/raft-types.ts'
 import { confStateOf, memberId, memberNumber } from './cluster.ts'
 
 type Kind = 'voter' | 'learner'

@@ -4,8 +4,8 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { Message, PeerMessage } from '../../../member/src/raft/message.ts'
-import type { Entry, MemberId } from '../../../member/src/raft/types.ts'
+import type { Message, PeerMessage } from '../../../member/src/wire/raft-message.ts'
+import type { Entry, MemberId } from '../../../member/src/wire/raft-types.ts'
 import { entry, lone, type LoneNode, voteResp } from './builders.ts'
 import { bytesOf, confStateOf, memberId } from './cluster.ts'
 

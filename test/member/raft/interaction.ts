@@ -7,9 +7,9 @@ import {
   describeMessage,
   describeTrace,
 } from '../../../member/src/raft/describe.ts'
-import type { PeerMessage } from '../../../member/src/raft/message.ts'
+import type { PeerMessage } from '../../../member/src/wire/raft-message.ts'
 import type { Ready } from '../../../member/src/raft/ready.ts'
-import type { ConfChangeSingle } from '../../../member/src/raft/types.ts'
+import type { ConfChangeSingle } from '../../../member/src/wire/raft-types.ts'
 import type { Command } from '../../support/datadriven.ts'
 import { Cluster, confStateOf, memberId, memberNumber } from './cluster.ts'
 import type { Member } from './cluster.ts'

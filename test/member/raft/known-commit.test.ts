@@ -1,7 +1,7 @@
 // Vote messages spread the commit index, and heartbeats reveal a log that has lost its tail.
 
 import { expect, test } from 'vitest'
-import type { MsgVoteResp } from '../../../member/src/raft/message.ts'
+import type { MsgVoteResp } from '../../../member/src/wire/raft-message.ts'
 import { RawNode } from '../../../member/src/raft/raw-node.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { ELECTION_TICKS, entry, heartbeat, lone, vote, voteResp } from './builders.ts'

@@ -1,7 +1,7 @@
 // Helpers that create a leader of any configuration, and send it responses in its current term.
 
-import type { PeerMessage } from '../../../member/src/raft/message.ts'
-import type { ConfChange, ConfState } from '../../../member/src/raft/types.ts'
+import type { PeerMessage } from '../../../member/src/wire/raft-message.ts'
+import type { ConfChange, ConfState } from '../../../member/src/wire/raft-types.ts'
 import { appendResp, lone, type LoneNode, type LoneOptions, voteResp } from './builders.ts'
 import { confStateOf, memberId, memberNumber } from './cluster.ts'
 

@@ -1,7 +1,7 @@
 // The core's limits must not leak: completed, lost and rejected work frees its capacity.
 
 import { expect, test } from 'vitest'
-import type { PeerMessage } from '../../../member/src/raft/message.ts'
+import type { PeerMessage } from '../../../member/src/wire/raft-message.ts'
 import {
   append,
   appendResp,

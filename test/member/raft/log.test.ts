@@ -7,7 +7,7 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import { Inflights } from '../../../member/src/raft/inflights.ts'
 import { RaftLog, entryBytes } from '../../../member/src/raft/log.ts'
 import { Progress } from '../../../member/src/raft/progress.ts'
-import type { Entry } from '../../../member/src/raft/types.ts'
+import type { Entry } from '../../../member/src/wire/raft-types.ts'
 import { entry } from './builders.ts'
 import { confStateOf, memberId } from './cluster.ts'
 

@@ -1,7 +1,7 @@
 // A leader recovers its whole window after losing it, however and how often it learns of the loss.
 
 import { expect, test } from 'vitest'
-import type { Message, PeerMessage } from '../../../member/src/raft/message.ts'
+import type { Message, PeerMessage } from '../../../member/src/wire/raft-message.ts'
 import { appendResp, lone } from './builders.ts'
 import { memberId } from './cluster.ts'
 

@@ -3,7 +3,7 @@
 // configurations.
 
 import { describe, expect, test } from 'vitest'
-import type { ConfChange } from '../../../member/src/raft/types.ts'
+import type { ConfChange } from '../../../member/src/wire/raft-types.ts'
 import { append, appendResp, ELECTION_TICKS, lone, type LoneNode, voteResp } from './builders.ts'
 import { Cluster, bytesOf, confStateOf, memberId } from './cluster.ts'
 

@@ -1,8 +1,8 @@
 // Tests the Raft paper's statements about compaction and snapshots (§7, Figure 13), one each.
 
 import { describe, expect, test } from 'vitest'
-import type { MsgSnap } from '../../../member/src/raft/message.ts'
-import type { ConfState, SnapshotMeta } from '../../../member/src/raft/types.ts'
+import type { MsgSnap } from '../../../member/src/wire/raft-message.ts'
+import type { ConfState, SnapshotMeta } from '../../../member/src/wire/raft-types.ts'
 import {
   append,
   appendResp,

@@ -10,7 +10,7 @@ import {
   majorityVotes,
 } from '../../../member/src/raft/quorum.ts'
 import { Tracker } from '../../../member/src/raft/tracker.ts'
-import type { ConfState, MemberId } from '../../../member/src/raft/types.ts'
+import type { ConfState, MemberId } from '../../../member/src/wire/raft-types.ts'
 import { memberId } from './cluster.ts'
 
 /** True if more than half of `values` have reached `value`. */

@@ -2,7 +2,7 @@
 // time bounds.
 
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { PeerMessage } from '../../../member/src/raft/message.ts'
+import type { PeerMessage } from '../../../member/src/wire/raft-message.ts'
 import { Cluster } from './cluster.ts'
 import type { ClusterOptions } from './cluster.ts'
 

@@ -9,7 +9,7 @@ import {
   ProblemSchema,
   StatusSchema,
   TransferResultSchema,
-} from '../../../member/src/rest/contract.ts'
+} from '../../../member/src/wire/rest-contract.ts'
 import { MEMBER_IDS } from '../../support/memory-member-node.ts'
 import { metric, testApp } from './support.ts'
 

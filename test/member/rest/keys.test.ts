@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import { Value } from 'typebox/value'
-import { KeyListSchema } from '../../../member/src/rest/contract.ts'
+import { KeyListSchema } from '../../../member/src/wire/rest-contract.ts'
 import { eventually } from '../../support/eventually.ts'
 import { listen, testApp } from './support.ts'
 

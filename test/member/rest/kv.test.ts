@@ -7,7 +7,7 @@ import {
   DeleteResultSchema,
   ProblemSchema,
   PutResultSchema,
-} from '../../../member/src/rest/contract.ts'
+} from '../../../member/src/wire/rest-contract.ts'
 import { listen, metric, send, testApp } from './support.ts'
 
 const ALL_BYTES = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte))

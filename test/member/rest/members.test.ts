@@ -3,7 +3,7 @@
 
 import { Value } from 'typebox/value'
 import { describe, expect, test } from 'vitest'
-import { MembershipSchema } from '../../../member/src/rest/contract.ts'
+import { MembershipSchema } from '../../../member/src/wire/rest-contract.ts'
 import { MEMBER_IDS } from '../../support/memory-member-node.ts'
 import { testApp } from './support.ts'
 

@@ -4,7 +4,7 @@
 import { connect } from 'node:net'
 import { Value } from 'typebox/value'
 import { expect, onTestFinished, test } from 'vitest'
-import { type StatusEvent, StatusEventSchema } from '../../../member/src/rest/contract.ts'
+import { type StatusEvent, StatusEventSchema } from '../../../member/src/wire/rest-contract.ts'
 import { eventually } from '../../support/eventually.ts'
 import { MEMBER_IDS } from '../../support/memory-member-node.ts'
 import { expectAtMostNightly } from '../../support/nightly.ts'

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import type { Entry } from '../../../member/src/raft/types.ts'
+import type { Entry } from '../../../member/src/wire/raft-types.ts'
 import { tcpNetwork } from '../../../member/src/transport/socket.ts'
 import { eventually } from '../../support/eventually.ts'
 import { addressOf, heartbeat, memberId, startCluster, startMember } from './harness.ts'

@@ -3,8 +3,8 @@
 import { afterEach } from 'vitest'
 import { systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { MsgHeartbeat, PeerMessage } from '../../../member/src/raft/message.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MsgHeartbeat, PeerMessage } from '../../../member/src/wire/raft-message.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import {
   DEFAULT_TRANSPORT_LIMITS,
   type DropReason,

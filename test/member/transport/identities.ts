@@ -1,6 +1,6 @@
 // Identities of the members in these tests, also for a member in a process of its own.
 
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 export const CLUSTER_ID = '00000000000000c1'
 

@@ -1,7 +1,7 @@
 // The in-memory transport gives the real one's guarantees, on a schedule that the test controls.
 
 import { expect, test } from 'vitest'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import { MemoryNetwork, type MemoryTransport } from '../../support/memory-transport.ts'
 import { heartbeat, memberId, RecordingHandler } from './harness.ts'
 

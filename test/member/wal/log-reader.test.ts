@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { decodeEntries } from '../../../member/src/node/feed/page-codec.ts'
 import { checksumOf } from '../../../member/src/node/log-page.ts'
-import type { Entry, SnapshotMeta } from '../../../member/src/raft/types.ts'
+import type { Entry, SnapshotMeta } from '../../../member/src/wire/raft-types.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import type { Wal } from '../../../member/src/wal/wal.ts'
 import {

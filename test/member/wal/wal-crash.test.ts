@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { SnapshotMeta } from '../../../member/src/raft/types.ts'
+import type { SnapshotMeta } from '../../../member/src/wire/raft-types.ts'
 import type { SaveBatch } from '../../../member/src/wal/wal.ts'
 import {
   batch,

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
-import type { SnapshotMeta } from '../../../member/src/raft/types.ts'
+import type { SnapshotMeta } from '../../../member/src/wire/raft-types.ts'
 import {
   entry,
   type HarnessLog,

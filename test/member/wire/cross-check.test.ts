@@ -10,7 +10,7 @@ import {
   isScalar,
   resolve,
 } from '../../../member/proto/parse.ts'
-import type { PeerMessage } from '../../../member/src/raft/message.ts'
+import type { PeerMessage } from '../../../member/src/wire/raft-message.ts'
 import type {
   ConfChange,
   ConfState,
@@ -18,7 +18,7 @@ import type {
   HardState,
   MemberId,
   SnapshotMeta,
-} from '../../../member/src/raft/types.ts'
+} from '../../../member/src/wire/raft-types.ts'
 import type { NodeMessage } from '../../../member/src/transport/transport.ts'
 import * as keys from '../../../member/src/wire/keys.gen.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'

@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import {
   type RequestOp,
   type TxnRequest,

@@ -4,8 +4,8 @@
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { MsgApp } from '../../../member/src/raft/message.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MsgApp } from '../../../member/src/wire/raft-message.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import {
   decodeConfChange,
   decodeHardState,

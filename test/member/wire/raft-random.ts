@@ -1,14 +1,14 @@
 // Random values of the core's types, from a seed.
 
 import type { Prng } from '../../../lib/prng.ts'
-import type { PeerMessage } from '../../../member/src/raft/message.ts'
+import type { PeerMessage } from '../../../member/src/wire/raft-message.ts'
 import type {
   ConfChange,
   Entry,
   HardState,
   MemberId,
   SnapshotMeta,
-} from '../../../member/src/raft/types.ts'
+} from '../../../member/src/wire/raft-types.ts'
 import type { NodeMessage } from '../../../member/src/transport/transport.ts'
 
 export function randomBytes(prng: Prng, lengthMax: number): Uint8Array {

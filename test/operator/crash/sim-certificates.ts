@@ -4,7 +4,7 @@
 // operator is an ordinary client: a member that does not trust it does not respond.
 
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import type { MemberResponse } from '../../../operator/src/member-client/member-client.ts'
 import type { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import type { FakeApiStore, StoredObject } from '../../support/fake-api-store.ts'

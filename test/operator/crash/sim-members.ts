@@ -3,7 +3,7 @@
 // after another with the same token has committed entries, so every formation is counted.
 
 import { type ParsedMembership, parseMembership } from '../../../lib/contracts/membership-file.ts'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import type {
   ChangeResponse,
   ChangeRequest,

@@ -5,7 +5,7 @@ import type {
   ChangeResponse,
   MemberResponse,
 } from '../../../operator/src/member-client/member-client.ts'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import type { StoredObject } from '../../support/fake-api-store.ts'
 import { type SimKubernetes, tagOf } from './sim-kubernetes.ts'
 

@@ -2,7 +2,7 @@
 // member that is gone is discarded.
 
 import { describe, expect, test } from 'vitest'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import type {
   MemberResponse,
   MemberClient,

@@ -5,7 +5,7 @@
 import { MemberTrust } from '../../../operator/src/member-client/trust.ts'
 import { type Clock, systemTimers } from '../../../lib/clock.ts'
 import { Registry } from '../../../lib/telemetry/metrics.ts'
-import type { Status } from '../../../member/src/rest/contract.ts'
+import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../../../operator/src/api/kube-object.ts'
 import { expectedClusterId, expectedRaftId } from '../../../operator/src/api/names.ts'
 import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'

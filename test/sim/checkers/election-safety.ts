@@ -2,8 +2,8 @@
 // term, even across restarts. A vote is a message that the member sent: a granted MsgVoteResp, or
 // its own MsgVote, which is a vote for itself. Pre-votes are not binding (F19).
 
-import type { PeerMessage } from '../../../member/src/raft/message.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { PeerMessage } from '../../../member/src/wire/raft-message.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
 import {
   CheckFailure,

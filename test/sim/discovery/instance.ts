@@ -20,7 +20,7 @@ import type { PeerKnowledge } from '../../../member/src/node/start/bootstrap-dec
 import { type Assignment, BASE_START } from '../../../member/src/node/start/start-plan.ts'
 import { type OpenMemberOptions, Starter } from '../../../member/src/node/start/starter.ts'
 import { Survivor } from '../../../member/src/node/start/survivor.ts'
-import type { MemberId } from '../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import { describeFields } from '../../../member/src/simulator/describe.ts'
 import { SimDisk } from '../../../member/src/simulator/environment/disk.ts'
 import { simLogger } from '../../../member/src/simulator/environment/log.ts'

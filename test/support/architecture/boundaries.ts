@@ -69,15 +69,15 @@ const BUDGET: AllowedImport = { path: 'member/src/budget/' }
 const LISTENER: AllowedImport = { path: 'member/src/listener/' }
 const ETCD_VERSION: AllowedImport = { path: 'member/src/config/etcd-version.ts' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
-const SERIAL_TABLE: AllowedImport = { path: 'member/src/serial-table.ts' }
+const SERIAL_TABLE: AllowedImport = { path: 'lib/serial-table.ts' }
 const OPERATOR_DEADLINE: AllowedImport = { path: 'operator/src/deadline.ts' }
 const HEALTH: AllowedImport = { path: 'lib/health.ts' }
 const REST_CLIENT: readonly AllowedImport[] = ['request', 'request-error', 'body', 'events'].map(
   (name) => ({ path: `member/src/rest-client/${name}.ts` }),
 )
 const RAFT_TYPES: readonly AllowedImport[] = [
-  types('member/src/raft/types.ts'),
-  types('member/src/raft/message.ts'),
+  { path: 'member/src/wire/raft-types.ts' },
+  { path: 'member/src/wire/raft-message.ts' },
 ]
 
 /** The pure code that turns the facts of a reconcile into a plan. */
@@ -94,8 +94,8 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   { root: 'lib/', imports: [] },
   {
     root: 'member/src/raft/',
-    facade: ['raw-node.ts', 'types.ts', 'message.ts', 'ready.ts', 'trace.ts', 'config.ts'],
-    imports: [ASSERT, types('lib/prng.ts', ['Prng'])],
+    facade: ['raw-node.ts', 'ready.ts', 'trace.ts', 'config.ts'],
+    imports: [ASSERT, types('lib/prng.ts', ['Prng']), ...RAFT_TYPES],
     externals: [],
   },
   { root: 'member/src/mvcc/', facade: ['store.ts', 'restore.ts', 'importer.ts'], ...PURE_STATE },
@@ -113,7 +113,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       BYTES,
       ERRORS,
       WIRE,
-      types('member/src/raft/types.ts', ['ConfState', 'MemberId', 'SnapshotMeta']),
+      types('member/src/wire/raft-types.ts', ['ConfState', 'MemberId', 'SnapshotMeta']),
       { path: 'member/src/mvcc/' },
       { path: 'member/src/lease/' },
       { path: 'member/src/auth/' },
@@ -144,11 +144,11 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       'file-system.ts',
       'reclaim-space.ts',
     ],
-    imports: [LIB, LIMITS, WIRE, types('member/src/raft/types.ts')],
+    imports: [LIB, LIMITS, WIRE, types('member/src/wire/raft-types.ts')],
   },
   {
     root: 'member/src/transport/',
-    facade: ['transport.ts', 'peer-transport.ts', 'tls.ts', 'socket.ts'],
+    facade: ['transport.ts', 'peer-transport.ts', 'node-codec.ts', 'tls.ts', 'socket.ts'],
     imports: [LIB, LIMITS, TLS, LISTENER, WIRE, ...RAFT_TYPES],
   },
   {
@@ -193,7 +193,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'member/src/rest/',
-    facade: ['app.ts', 'application.ts', 'contract.ts', 'errors.ts'],
+    facade: ['app.ts', 'application.ts', 'errors.ts'],
     imports: [
       LIB,
       LIMITS,
@@ -214,7 +214,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       LIB,
       { path: 'member/src/auth/permission-table.ts' },
       types('member/src/node/'),
-      types('member/src/raft/types.ts'),
+      types('member/src/wire/raft-types.ts'),
     ],
   },
   {
@@ -225,16 +225,17 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/display/' },
       { path: 'member/src/wire/instance-record.ts' },
       types('member/src/console/state.ts'),
-      types('member/src/rest/contract.ts'),
+      types('member/src/wire/rest-contract.ts'),
     ],
     externals: [],
   },
   {
     // The console and the commands share these formatters, so they also run in the browser.
     root: 'member/src/display/',
-    imports: [types('member/src/rest/contract.ts')],
+    imports: [types('member/src/wire/rest-contract.ts')],
     externals: [],
   },
+  { root: 'member/src/wire/rest-contract.ts', imports: [LIB], externals: ['typebox'] },
   { root: 'lib/health.ts', imports: [], externals: [] },
   {
     // HTTP/2 frames and streams. The module knows sockets, but nothing about the payload.
@@ -310,7 +311,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/grpc/status.ts' },
       { path: 'member/src/grpc/message-reader.ts' },
       { path: 'member/src/http2/' },
-      { path: 'member/src/serial-table.ts' },
+      { path: 'lib/serial-table.ts' },
       { path: 'member/src/tls/http2-refusal.ts', names: ['INADEQUATE_SECURITY'] },
     ],
   },
@@ -357,7 +358,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [LIB, LIMITS],
   },
   { root: 'member/src/config/limits.ts', imports: [LIB] },
-  { root: 'member/src/rest-client/', imports: [LIB, types('member/src/rest/contract.ts')] },
+  { root: 'member/src/rest-client/', imports: [LIB, types('member/src/wire/rest-contract.ts')] },
   { root: 'member/src/', imports: [LIB] },
   { root: 'operator/src/api/', imports: [ASSERT, ...SHARED_WITH_MEMBER], externals: [] },
   {
@@ -408,7 +409,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       types('operator/src/kube/'),
       types('operator/src/member-client/'),
       { path: 'operator/src/pki/' },
-      types('member/src/rest/contract.ts'),
+      types('member/src/wire/rest-contract.ts'),
     ],
     externals: [],
   },
@@ -460,14 +461,14 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/client/http2-channel.ts' },
       { path: 'member/src/grpc/status.ts' },
       { path: 'member/src/wire/auth.gen.ts' },
-      types('member/src/rest/contract.ts'),
+      types('member/src/wire/rest-contract.ts'),
       OPERATOR_DEADLINE,
     ],
     externals: ['node:http', 'node:https'],
   },
   {
     root: 'operator/src/',
-    imports: [LIB, { path: 'operator/src/' }, types('member/src/rest/contract.ts')],
+    imports: [LIB, { path: 'operator/src/' }, types('member/src/wire/rest-contract.ts')],
   },
   {
     // A client of the API server, bundled to one file.
@@ -480,7 +481,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'operator/src/pki/' },
       { path: 'operator/src/version.ts' },
       ...REST_CLIENT,
-      types('member/src/rest/contract.ts'),
+      types('member/src/wire/rest-contract.ts'),
     ],
   },
 ]
@@ -522,5 +523,8 @@ export const PACKAGE_HOMES: readonly {
   { name: '@prometheus-io/client', homes: ['lib/telemetry/metrics.ts'] },
   { name: 'pino', homes: ['lib/telemetry/logger.ts'] },
   { name: 'fastify', homes: ['member/src/rest/', 'member/src/sdk/adapters/fastify.ts'] },
-  { name: 'typebox', homes: ['member/src/rest/', 'lib/config/config.ts'] },
+  {
+    name: 'typebox',
+    homes: ['member/src/rest/', 'member/src/wire/rest-contract.ts', 'lib/config/config.ts'],
+  },
 ]

@@ -68,7 +68,7 @@ export const FIXTURES: readonly Fixture[] = [
     rule: 'a module imports only',
     shows: 'the log that runs consensus code, where only types are allowed',
     files: { 'member/src/wal/wal.ts': "import { applyConfChange } from '../raft/types.ts'" },
-    violation: ['types of member/src/raft/types.ts', 'values {applyConfChange}'],
+    violation: ['types of member/src/wire/raft-types.ts', 'values {applyConfChange}'],
   },
   {
     rule: 'a module imports only',

@@ -37,7 +37,7 @@ const SIMULATED = [
   'member/src/wal/',
   'member/src/node/',
   'member/src/transport/',
-  'member/src/serial-table.ts',
+  'lib/serial-table.ts',
 ] as const
 
 export const SEAMS: readonly Seam[] = [

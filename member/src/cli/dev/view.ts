@@ -1,7 +1,7 @@
 // Decides from the members' statuses who leads the cluster of `raftbase dev`, and renders its
 // table.
 
-import type { Status } from '../../rest/contract.ts'
+import type { Status } from '../../wire/rest-contract.ts'
 import type { PlannedMember, PlannedProcess } from './plan.ts'
 import { renderTable } from '../output/table.ts'
 

@@ -1,6 +1,6 @@
 // Renders keys and values from the REST API's JSON for display, in base64 if they are not text.
 
-import type { KeyEntry } from '../../rest/contract.ts'
+import type { KeyEntry } from '../../wire/rest-contract.ts'
 
 export function displayKey({ key, keyBase64 }: Pick<KeyEntry, 'key' | 'keyBase64'>): string {
   return key ?? `base64:${keyBase64}`

@@ -3,7 +3,7 @@
 
 import { reasonOf } from '../../../../lib/net/connection-reason.ts'
 import { REQUEST_BYTES_MAX } from '../../config/limits.ts'
-import type { KeyList } from '../../rest/contract.ts'
+import type { KeyList } from '../../wire/rest-contract.ts'
 import { CommandError, type Printed, runClientCommand } from '../client/command.ts'
 import {
   type ClusterClient,

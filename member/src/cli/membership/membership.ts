@@ -3,7 +3,7 @@
 // intended one.
 
 import { parsePeerUrl } from '../../config/address.ts'
-import type { ConfiguredMember, Membership } from '../../rest/contract.ts'
+import type { ConfiguredMember, Membership } from '../../wire/rest-contract.ts'
 import { integerIn, listOf, parseName } from '../../config/setting-values.ts'
 import { CommandError, type Printed, runClientCommand } from '../client/command.ts'
 import { type Change, type ClusterClient, isUndelivered } from '../../rest-client/cluster-client.ts'

@@ -7,7 +7,7 @@ import {
   ABSENT_INITIAL_MEMBER_RISK,
   isAbsentInitialMember,
 } from '../../boot/absent-initial-members.ts'
-import type { Node, Status } from '../../rest/contract.ts'
+import type { Node, Status } from '../../wire/rest-contract.ts'
 import { CommandError, type Printed, printWarning, runClientCommand } from '../client/command.ts'
 import type { ClusterClient } from '../../rest-client/cluster-client.ts'
 import type { Command } from '../command.ts'

@@ -1,7 +1,7 @@
 // The page's requests to the member that served it. Every address is relative, so that a proxy may put a prefix before it. A
 // password is kept here, in memory, and nowhere else. Every write names the value that it replaces.
 
-import type { KeyList, Problem, KeyHistory, Usage } from '../../rest/contract.ts'
+import type { KeyList, Problem, KeyHistory, Usage } from '../../wire/rest-contract.ts'
 import type { ConsoleState } from '../state.ts'
 import { type Bytes, bytesOf, encodeText, percentEncode } from '../../display/bytes.ts'
 import { sentence } from '../../display/format.ts'

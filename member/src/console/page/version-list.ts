@@ -1,7 +1,7 @@
 // Lists the versions of one key below its editor, newest first, with the time and the writer of
 // each. A version opens to show its value.
 
-import type { KeyVersion } from '../../rest/contract.ts'
+import type { KeyVersion } from '../../wire/rest-contract.ts'
 import { type Api, asFailure } from './api.ts'
 import { type Bytes, bytesOf, previewOf } from '../../display/bytes.ts'
 import { button, html, setChildren } from './dom.ts'

@@ -6,7 +6,7 @@ import { unreachable } from '../../../../lib/assert.ts'
 import { addedAs } from '../../../../lib/contracts/identity.ts'
 import type { MemberRecord, StateMachine } from '../../apply/state-machine.ts'
 import { CLUSTER_MEMBERS_MAX } from '../../config/limits.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 
 /** A membership change as an etcd client requests it. */
 export type ClusterRequest =

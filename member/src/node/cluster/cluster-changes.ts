@@ -9,7 +9,7 @@ import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { addedAs, unnamedIdOf } from '../../../../lib/contracts/identity.ts'
 import type { Prng } from '../../../../lib/prng.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type {
   MemberChangeRequest,
   MemberChangeResponse,

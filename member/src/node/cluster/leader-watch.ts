@@ -2,7 +2,7 @@
 
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { MemberId, SoftState } from '../../raft/types.ts'
+import type { MemberId, SoftState } from '../../wire/raft-types.ts'
 
 export class LeaderWatch {
   readonly #timers: Timers

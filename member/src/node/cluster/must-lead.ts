@@ -2,7 +2,7 @@
 // says what an election needs.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { Driver } from '../loop/driver.ts'
 
 /** Throws NOT_LEADER (details: leader) or NO_LEADER. */

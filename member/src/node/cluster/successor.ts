@@ -2,7 +2,7 @@
 
 import type { PeerProgress } from '../../raft/ready.ts'
 import { jointVotes, type RawNode } from '../../raft/raw-node.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 
 /**
  * Returns the responsive voter whose log is closest to the leader's, or undefined if there is none.

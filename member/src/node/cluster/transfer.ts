@@ -1,7 +1,7 @@
 // Transfers leadership to another voter on request, and waits until the transfer is confirmed.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { Driver } from '../loop/driver.ts'
 import type { LeaderWatch } from './leader-watch.ts'
 import type { CallOptions } from '../types.ts'

@@ -3,7 +3,7 @@
 
 import type { TimerHandle } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import type { Index } from '../../raft/types.ts'
+import type { Index } from '../../wire/raft-types.ts'
 import type { EncodedEntries, EntryRange } from '../../wal/wal.ts'
 import { ROOT } from '../auth-node.ts'
 import type { Access } from '../auth/access.ts'

@@ -3,7 +3,7 @@
 
 import type { TimerHandle } from '../../../../lib/clock.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
-import type { Index } from '../../raft/types.ts'
+import type { Index } from '../../wire/raft-types.ts'
 import type { Wal } from '../../wal/wal.ts'
 import type { MemberOptions } from '../member-options.ts'
 

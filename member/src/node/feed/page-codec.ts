@@ -3,7 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import { crc32 } from 'node:zlib'
-import type { Entry } from '../../raft/types.ts'
+import type { Entry } from '../../wire/raft-types.ts'
 import { entrySize, readEntry, writeEntry } from '../../wire/raft-codec.ts'
 import { malformed, Reader } from '../../wire/reader.ts'
 import { Writer } from '../../wire/writer.ts'

@@ -13,7 +13,7 @@ import {
   type StateMachine,
 } from '../../apply/state-machine.ts'
 import type { Slices } from '../../mvcc/store.ts'
-import type { Entry, Index, SnapshotMeta } from '../../raft/types.ts'
+import type { Entry, Index, SnapshotMeta } from '../../wire/raft-types.ts'
 import type { Proposals } from '../requests/proposals.ts'
 import type { Reads } from '../requests/reads.ts'
 import type { NodeObserver } from '../types.ts'

@@ -6,7 +6,7 @@ import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { DecodedRequest } from '../../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
 import { applyConfChange } from '../../raft/raw-node.ts'
-import type { Entry } from '../../raft/types.ts'
+import type { Entry } from '../../wire/raft-types.ts'
 
 export type EntryLog = Pick<Logger, 'error'>
 

@@ -3,7 +3,7 @@
 // process. A full disk does not: writes are rejected, reads continue, and queued entries are stored
 // once there is space again (docs/testing.md, F27, F33; docs/decisions/storage.md#0014).
 
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { RawNode } from '../../raft/raw-node.ts'
 import type { Ready } from '../../raft/ready.ts'
 import type { Persister } from './persister.ts'

@@ -7,7 +7,7 @@ import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { ApplyResult } from '../../apply/state-machine.ts'
-import type { PeerMessage } from '../../raft/message.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { RawNode } from '../../raft/raw-node.ts'
 import type { ProposeResult, Ready } from '../../raft/ready.ts'
 import type {
@@ -17,7 +17,7 @@ import type {
   MemberId,
   SnapshotMeta,
   SoftState,
-} from '../../raft/types.ts'
+} from '../../wire/raft-types.ts'
 import type {
   HashReport,
   HashWanted,

@@ -4,9 +4,9 @@
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
-import type { PeerMessage } from '../../raft/message.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { RawNode } from '../../raft/raw-node.ts'
-import type { Index, MemberId } from '../../raft/types.ts'
+import type { Index, MemberId } from '../../wire/raft-types.ts'
 import type { Applier } from './applier.ts'
 import type { Persister } from './persister.ts'
 

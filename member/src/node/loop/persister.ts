@@ -5,9 +5,9 @@
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import { hasCode } from '../../../../lib/errors.ts'
-import type { PeerMessage } from '../../raft/message.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { Ready } from '../../raft/ready.ts'
-import type { Entry, HardState, SnapshotMeta } from '../../raft/types.ts'
+import type { Entry, HardState, SnapshotMeta } from '../../wire/raft-types.ts'
 
 export interface LogBatch {
   readonly snapshot: SnapshotMeta | undefined

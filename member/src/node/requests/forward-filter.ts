@@ -2,7 +2,7 @@
 // origin at most once. An origin is one run of a peer's process. A restart ends a leader's term, so
 // it is enough to remember the current term in memory.
 
-import type { MemberId, Term } from '../../raft/types.ts'
+import type { MemberId, Term } from '../../wire/raft-types.ts'
 
 /**
  * How many sequence numbers back a request may be resent. Older ones are not proposed and get no

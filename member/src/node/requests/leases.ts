@@ -17,7 +17,7 @@ import {
 import type { LeaseCheckpoint } from '../../lease/checkpoints.ts'
 import { Lessor, type Remaining } from '../../lease/lessor.ts'
 import type { Slices } from '../../mvcc/store.ts'
-import type { MemberId, Term } from '../../raft/types.ts'
+import type { MemberId, Term } from '../../wire/raft-types.ts'
 import type { LeaseRequest, LeaseResponse, Transport } from '../../transport/transport.ts'
 import { isCheckpointedLease } from '../../wire/lease-id.ts'
 import type { Driver } from '../loop/driver.ts'

@@ -10,10 +10,10 @@ import { invariant } from '../../../../lib/assert.ts'
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { UserShares } from '../../budget/user-shares.ts'
-import { SerialTable } from '../../serial-table.ts'
+import { SerialTable } from '../../../../lib/serial-table.ts'
 import type { CallOptions } from '../types.ts'
 import type { ProposeRefusal, ProposeResult } from '../../raft/ready.ts'
-import type { Term } from '../../raft/types.ts'
+import type { Term } from '../../wire/raft-types.ts'
 
 /** One object per request. A front end may supply its own, and `Proposals` fills in the fields. */
 export interface PendingProposal<Result> {

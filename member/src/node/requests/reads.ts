@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { Index } from '../../raft/types.ts'
+import type { Index } from '../../wire/raft-types.ts'
 import type { NodeObserver } from '../types.ts'
 
 /** One object per read. A front end may supply its own, and `Reads` fills in the fields. */

@@ -3,7 +3,7 @@
 // once, and so on for as long as the load lasts.
 
 import type { RawNode } from '../../raft/raw-node.ts'
-import type { Index, MemberId } from '../../raft/types.ts'
+import type { Index, MemberId } from '../../wire/raft-types.ts'
 
 export class CatchUp {
   /** The index of the last snapshot that was offered to each peer. */

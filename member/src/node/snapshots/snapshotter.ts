@@ -8,8 +8,8 @@ import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
-import type { MsgSnap } from '../../raft/message.ts'
-import type { Index, MemberId, SnapshotMeta } from '../../raft/types.ts'
+import type { MsgSnap } from '../../wire/raft-message.ts'
+import type { Index, MemberId, SnapshotMeta } from '../../wire/raft-types.ts'
 import type { Transport } from '../../transport/transport.ts'
 import {
   encodeSnapshotStream,

@@ -3,7 +3,7 @@
 // bootstrap-gate.ts asks them. This module does no I/O.
 
 import type { InitialMember } from '../../../../lib/contracts/identity.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import { type Identity, memberIdOf } from '../identity.ts'
 
 export interface InitialPeer extends InitialMember {

@@ -10,8 +10,8 @@
 // first message goes to all of them, and to each one that connects later.
 
 import type { TimerHandle } from '../../../../lib/clock.ts'
-import type { MsgVote, PeerMessage } from '../../raft/message.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MsgVote, PeerMessage } from '../../wire/raft-message.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { NodeMessage, TransportHandler } from '../../transport/transport.ts'
 import {
   type InitialPeer,

@@ -9,7 +9,7 @@
 import { hasCode } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Watermark } from '../../raft/raw-node.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
 import {
   DIRECTORY_IDS_FILE,

@@ -6,7 +6,7 @@
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { addedAs, DEFAULT_TOKEN, type InitialMember } from '../../../../lib/contracts/identity.ts'
 import { type StateMachine, whyNameTooLong } from '../../apply/state-machine.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import { type Identity, memberIdOf } from '../identity.ts'
 import { awaitingReplacement } from './lost-disk-errors.ts'
 import type { ConfiguredStart, StartPlan } from './start-plan.ts'

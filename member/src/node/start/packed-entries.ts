@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
 import { invariant } from '../../../../lib/assert.ts'
-import type { ConfChange, Entry, Index, Term } from '../../raft/types.ts'
+import type { ConfChange, Entry, Index, Term } from '../../wire/raft-types.ts'
 
 const BLOCK_BYTES = 256 * 1024
 /** The most empty blocks that are kept for reuse. They cover what a replay drops at once. */

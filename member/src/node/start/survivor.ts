@@ -13,7 +13,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Prng } from '../../../../lib/prng.ts'
 import { FEATURE_LEVEL } from '../../apply/request.ts'
 import type { MemberRecord, StateMachine } from '../../apply/state-machine.ts'
-import type { ConfState, MemberId, SnapshotMeta } from '../../raft/types.ts'
+import type { ConfState, MemberId, SnapshotMeta } from '../../wire/raft-types.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
 import {
   METADATA_FILE,

@@ -2,7 +2,7 @@
 // voters, so members that do not respond can neither make another count as diverged nor cause a
 // dispute.
 
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { HashReport } from '../../transport/transport.ts'
 import type { StateCheckResult } from '../types.ts'
 

@@ -5,7 +5,7 @@
 
 import type { TimerHandle } from '../../../../lib/clock.ts'
 import { ALARM_LEVEL } from '../../apply/request.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { HashReport, HashWanted } from '../../transport/transport.ts'
 import { divergedError } from '../../wal/metadata.ts'
 import { OWN_WORK } from '../auth-node.ts'

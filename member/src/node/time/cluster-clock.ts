@@ -6,7 +6,7 @@
 import type { Clock } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { ClockReading, Transport } from '../../transport/transport.ts'
 
 /** Clocks that differ by less agree, and the time stands still through a shorter step back. */

@@ -15,7 +15,7 @@ import {
   type Nodes,
   TransferRequestSchema,
   type TransferResult,
-} from '../contract.ts'
+} from '../../wire/rest-contract.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { CHANGE_PROBLEMS, CHANGE_QUERY, json, NO_QUERY, problems } from './schemas.ts'
 import { invalid } from '../validation.ts'

@@ -18,7 +18,7 @@ import {
   PromoteRequestSchema,
   ReplaceRequestSchema,
   UpdateRequestSchema,
-} from '../contract.ts'
+} from '../../wire/rest-contract.ts'
 import type { Services, TypedApp } from '../plugin.ts'
 import { CHANGE_PROBLEMS, CHANGE_QUERY, json, NO_QUERY } from './schemas.ts'
 import { invalid } from '../validation.ts'

@@ -31,7 +31,7 @@ import {
   KeyHistorySchema,
   RevisionSchema,
   UsageSchema,
-} from '../contract.ts'
+} from '../../wire/rest-contract.ts'
 import { REST_LIMITS } from '../limits.ts'
 import { durationAccepted } from '../target.ts'
 

@@ -4,9 +4,9 @@
 
 import type { DecodedRequest } from '../../apply/request.ts'
 import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
-import type { PeerMessage } from '../../raft/message.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { Status } from '../../raft/ready.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { SimMember } from '../member.ts'
 import type { Plan } from '../plan.ts'
 import type { CompletedRequest } from '../workload.ts'

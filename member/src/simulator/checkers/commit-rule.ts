@@ -3,8 +3,8 @@
 // acknowledging them, the leader by fsyncing them. A joint configuration needs a majority of both
 // halves. The checker counts the acknowledgements that were sent, independently of the leader.
 
-import type { PeerMessage } from '../../raft/message.ts'
-import type { ConfState, MemberId } from '../../raft/types.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
+import type { ConfState, MemberId } from '../../wire/raft-types.ts'
 import type { Status } from '../../raft/ready.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'

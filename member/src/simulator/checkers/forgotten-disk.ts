@@ -2,7 +2,7 @@
 // seen it promise more than the disk now holds (docs/operations.md). A peer must remember what its
 // current process has seen. The checker does not require it to remember what earlier processes saw.
 
-import type { PeerMessage } from '../../raft/message.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { Status } from '../../raft/ready.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'

@@ -2,8 +2,8 @@
 // it has the same content and the same predecessor.
 
 import { crc32 } from 'node:zlib'
-import type { PeerMessage } from '../../raft/message.ts'
-import type { Entry } from '../../raft/types.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
+import type { Entry } from '../../wire/raft-types.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 
 export class LogMatching implements Checker {

@@ -6,9 +6,9 @@
 // process starts at the commit index on its disk, which may be lower, and learns the rest from the
 // leader before it serves a linearizable request.
 
-import type { PeerMessage } from '../../raft/message.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { Status } from '../../raft/ready.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 

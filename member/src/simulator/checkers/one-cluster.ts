@@ -5,7 +5,7 @@
 // processes (test/faults).
 
 import type { StateMachine } from '../../apply/state-machine.ts'
-import type { PeerMessage } from '../../raft/message.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { SimMember } from '../member.ts'
 import { type AcknowledgedChange, CheckFailure, type Checker, type View } from './checker.ts'
 

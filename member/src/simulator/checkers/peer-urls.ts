@@ -4,7 +4,7 @@
 // the URL itself, and that announcement has no epoch. In a run, every start after an update uses
 // the new URL.
 
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { SimMember } from '../member.ts'
 import { type AcknowledgedAddress, CheckFailure, type Checker } from './checker.ts'
 

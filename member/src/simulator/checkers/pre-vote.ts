@@ -2,8 +2,8 @@
 // pre-vote, unless the leader is transferring leadership to it. A member that was partitioned or
 // removed therefore does not depose the leader when it reconnects.
 
-import type { MsgVote, PeerMessage } from '../../raft/message.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MsgVote, PeerMessage } from '../../wire/raft-message.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 
 export class PreVote implements Checker {

@@ -2,8 +2,8 @@
 // has confirmed its leadership since the read was requested. The checker counts the heartbeat
 // responses and forwarded reads that were sent, independently of the leader.
 
-import type { MsgReadIndexResp, PeerMessage } from '../../raft/message.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MsgReadIndexResp, PeerMessage } from '../../wire/raft-message.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 
 export class ReadRule implements Checker {

@@ -3,8 +3,8 @@
 // pass through the codec, so that no two members share an object.
 
 import type { Prng } from '../../../../lib/prng.ts'
-import type { PeerMessage } from '../../raft/message.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import { LARGE_MESSAGE_BYTES, type NodeMessage } from '../../transport/transport.ts'
 import type { PeerIdentity } from '../../transport/options.ts'
 import type { Fields, HandshakeResult } from '../../transport/handshake.ts'

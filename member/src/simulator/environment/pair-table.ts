@@ -1,7 +1,7 @@
 // A table with a value for each ordered pair of members, created on first access. It is consulted
 // for every message.
 
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 
 export class PairTable<Value> {
   readonly #rows = new Map<MemberId, Map<MemberId, Value>>()

@@ -3,7 +3,7 @@
 // cut for too long, or the sender aborts.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { Endpoint, SimNetwork, Stream } from './network.ts'
 
 /** Both sides abort a stream that makes no progress for this long. */

@@ -2,8 +2,8 @@
 // by piece, can be cut at any point, and end when either process does.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { PeerMessage } from '../../raft/message.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { PeerMessage } from '../../wire/raft-message.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type {
   NodeMessage,
   PeerAddress,

@@ -5,7 +5,7 @@
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { MembershipCall, MembershipChange } from '../../node/cluster/membership.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import { CheckFailure } from '../checkers/checker.ts'
 import { membersOf } from '../checkers/one-cluster.ts'
 import type { SimCluster } from '../cluster.ts'

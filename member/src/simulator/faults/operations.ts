@@ -3,7 +3,7 @@
 // get lost, and calls are then retried through another member.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { MemberId } from '../../raft/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { FaultAction } from './fault-plan.ts'
 import { type SimLimit, type SimMember, urlOf } from '../member.ts'

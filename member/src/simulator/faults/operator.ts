@@ -5,7 +5,7 @@
 import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import { describeInitialCluster } from '../../../../lib/contracts/identity.ts'
 import type { MembershipEntry, MembershipPhase } from '../../../../lib/contracts/membership-file.ts'
-import type { ConfState, MemberId } from '../../raft/types.ts'
+import type { ConfState, MemberId } from '../../wire/raft-types.ts'
 import type { SimMember } from '../member.ts'
 import type { World } from '../environment/world.ts'
 

@@ -9,7 +9,7 @@ import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import { MembershipCoordinator } from '../../../../member/src/node/cluster/membership-coordinator.ts'
 import type { ClusterRequest } from '../../../../member/src/node/cluster/change-rules.ts'
 import { ClusterChanges } from '../../../../member/src/node/cluster/cluster-changes.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import type {
   MemberChangeRequest,
   MemberChangeResponse,

@@ -10,7 +10,7 @@ import {
   validateChange,
   type EtcdMemberView,
 } from '../../../../member/src/node/cluster/change-rules.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { type Host, MemberCluster, watch } from '../../../support/member-cluster.ts'
 
 const ADD = { action: 'add', peerUrls: ['http://n9:2380'], isLearner: true } as const

@@ -8,7 +8,7 @@ import {
   Membership,
   type MembershipChange,
 } from '../../../../member/src/node/cluster/membership.ts'
-import type { ConfChange, MemberId } from '../../../../member/src/raft/types.ts'
+import type { ConfChange, MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { watch } from '../../../support/member-cluster.ts'
 

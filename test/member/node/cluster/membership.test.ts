@@ -8,7 +8,7 @@ import type {
   MembershipChange,
   MembershipResult,
 } from '../../../../member/src/node/cluster/membership.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { HEARTBEAT_MS, type Host, MemberCluster, put } from '../../../support/member-cluster.ts'
 
 const NEW_ID = memberIdOf('story', 'n9', 1)

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import type { MemberRecord } from '../../../../member/src/apply/state-machine.ts'
 import { Publisher } from '../../../../member/src/node/cluster/publisher.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const RETRY_MS = 1000

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { transferBeforeStop } from '../../../../member/src/node/cluster/shutdown-transfer.ts'
 import { LeaderWatch } from '../../../../member/src/node/cluster/leader-watch.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const [TARGET, OTHER] = ['0000000000000002', '0000000000000003'] as [MemberId, MemberId]

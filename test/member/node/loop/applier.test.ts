@@ -7,7 +7,7 @@ import { type ApplyResult, StateMachine } from '../../../../member/src/apply/sta
 import { Applier } from '../../../../member/src/node/loop/applier.ts'
 import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
 import { Reads } from '../../../../member/src/node/requests/reads.ts'
-import type { Entry, MemberId } from '../../../../member/src/raft/types.ts'
+import type { Entry, MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const OWN = '000000000000000a'

@@ -7,7 +7,7 @@ import type { Persister } from '../../../../member/src/node/loop/persister.ts'
 import { bestSuccessor } from '../../../../member/src/node/cluster/successor.ts'
 import type { RawNode } from '../../../../member/src/raft/raw-node.ts'
 import type { PeerProgress, Ready } from '../../../../member/src/raft/ready.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 
 const [SELF, A, B, LEARNER] = ['0', 'a', 'b', 'c'] as [MemberId, MemberId, MemberId, MemberId]
 const SLOW_MS = 1000

@@ -3,8 +3,12 @@
 // (docs/architecture.md, guarantee 1).
 
 import { describe, expect, test } from 'vitest'
-import type { MsgAppResp, MsgVoteResp, PeerMessage } from '../../../../member/src/raft/message.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type {
+  MsgAppResp,
+  MsgVoteResp,
+  PeerMessage,
+} from '../../../../member/src/wire/raft-message.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import {
   ELECTION_MS,
   HEARTBEAT_MS,

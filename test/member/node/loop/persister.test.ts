@@ -10,9 +10,9 @@ import {
   merge,
   Persister,
 } from '../../../../member/src/node/loop/persister.ts'
-import type { PeerMessage } from '../../../../member/src/raft/message.ts'
+import type { PeerMessage } from '../../../../member/src/wire/raft-message.ts'
 import type { Ready } from '../../../../member/src/raft/ready.ts'
-import type { Entry } from '../../../../member/src/raft/types.ts'
+import type { Entry } from '../../../../member/src/wire/raft-types.ts'
 import { entry, hardState, LogModel, MEMBER, snapshotAt } from '../../../support/log-harness.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 

@@ -12,7 +12,7 @@ import { Leases, type WaitingLease } from '../../../../member/src/node/requests/
 import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
 import { Reads } from '../../../../member/src/node/requests/reads.ts'
 import { BASE_SETTINGS, nodeSettings } from '../../../../member/src/node/settings.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import type { LeaseRequest, Transport } from '../../../../member/src/transport/transport.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 

@@ -9,7 +9,7 @@ import type { ApplyResult } from '../../../../member/src/apply/state-machine.ts'
 import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
 import { RequestForwarder } from '../../../../member/src/node/requests/request-forwarder.ts'
 import type { ProposeResult } from '../../../../member/src/raft/ready.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import type { Forward } from '../../../../member/src/transport/transport.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 

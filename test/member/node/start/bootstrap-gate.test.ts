@@ -12,7 +12,7 @@ import type {
 import { identityOf, memberIdOf } from '../../../../member/src/node/identity.ts'
 import type { MemberOptions } from '../../../../member/src/node/member-options.ts'
 import { Ticker } from '../../../../member/src/node/loop/ticker.ts'
-import type { MsgVote, PeerMessage } from '../../../../member/src/raft/message.ts'
+import type { MsgVote, PeerMessage } from '../../../../member/src/wire/raft-message.ts'
 import type { TransportHandler } from '../../../../member/src/transport/transport.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 

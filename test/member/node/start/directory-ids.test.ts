@@ -6,7 +6,7 @@ import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import type { DataDirectory } from '../../../../member/src/node/start/data-directory.ts'
 import { DirectoryIds } from '../../../../member/src/node/start/directory-ids.ts'
 import { recordIdentity } from '../../../../member/src/node/start/recovery.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
 import { readDirectoryIds, writeDirectoryIds } from '../../../../member/src/wal/metadata.ts'
 

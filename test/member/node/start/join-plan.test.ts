@@ -10,7 +10,7 @@ import {
   planJoin,
 } from '../../../../member/src/node/start/join-plan.ts'
 import { BASE_START, type ConfiguredStart } from '../../../../member/src/node/start/start-plan.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 
 const TOKEN = 'demo'
 const CLUSTER_ID = 'c'.repeat(16)

@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import { refuseMisplaced } from '../../../../member/src/node/start/misplaced-data.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
 
 test('the search inspects a hundred entries of the directory', async () => {

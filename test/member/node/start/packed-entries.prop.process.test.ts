@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
 import { PackedEntries } from '../../../../member/src/node/start/packed-entries.ts'
-import type { Entry } from '../../../../member/src/raft/types.ts'
+import type { Entry } from '../../../../member/src/wire/raft-types.ts'
 import { memberId } from '../../raft/cluster.ts'
 
 const SIZES = [0, 1, 300, 4000, 70_000, 300_000]

@@ -7,7 +7,7 @@ import { SeededPrng } from '../../../../lib/prng.ts'
 import { encodeRequest } from '../../../../member/src/apply/request.ts'
 import { StateMachine } from '../../../../member/src/apply/state-machine.ts'
 import { ReplayedTail } from '../../../../member/src/node/start/replayed-tail.ts'
-import type { Entry } from '../../../../member/src/raft/types.ts'
+import type { Entry } from '../../../../member/src/wire/raft-types.ts'
 import { hardState, LogModel, MEMBER, snapshotAt } from '../../../support/log-harness.ts'
 
 const TAIL_BYTES = 20_000

@@ -22,7 +22,7 @@ import {
   planStart,
   type StartPlan,
 } from '../../../../member/src/node/start/start-plan.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import {
   METADATA_FILE,
   RESTORED_FILE,

@@ -11,7 +11,7 @@ import { randomId } from '../../../../lib/prng.ts'
 import { encodeConfChangeContext } from '../../../../member/src/apply/request.ts'
 import type { MemberHost } from '../../../../member/src/node/host.ts'
 import { memberIdOf } from '../../../../member/src/node/identity.ts'
-import type { ConfChangeSingle } from '../../../../member/src/raft/types.ts'
+import type { ConfChangeSingle } from '../../../../member/src/wire/raft-types.ts'
 import type { DiskCluster, DiskHost } from '../../../support/member-cluster.ts'
 import { entryOf, type ManagedCluster, managedCluster } from '../../../support/managed-cluster.ts'
 

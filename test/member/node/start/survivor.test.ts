@@ -17,7 +17,7 @@ import { MembershipSource } from '../../../../member/src/node/start/membership-s
 import { initialMembershipOf, recover } from '../../../../member/src/node/start/recovery.ts'
 import { Starter } from '../../../../member/src/node/start/starter.ts'
 import { RECOVERY_REVISION_RAISE, Survivor } from '../../../../member/src/node/start/survivor.ts'
-import type { Entry } from '../../../../member/src/raft/types.ts'
+import type { Entry } from '../../../../member/src/wire/raft-types.ts'
 import { writeMetadata } from '../../../../member/src/wal/metadata.ts'
 import { SnapshotStore } from '../../../../member/src/wal/snapshot-file.ts'
 import { Wal } from '../../../../member/src/wal/wal.ts'

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import { ClusterClock } from '../../../../member/src/node/time/cluster-clock.ts'
-import type { MemberId } from '../../../../member/src/raft/types.ts'
+import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { stateOf } from '../../../support/snapshot-files.ts'
 
 test('the slow clock of a joining member does not take over from a sole voter', () => {

@@ -6,7 +6,7 @@ import type { TimerHandle, Timers } from '../../../../../lib/clock.ts'
 import { defined } from '../../../../../lib/defined.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Application } from '../../../rest/application.ts'
-import type { ActivateMachineRequest } from '../../../rest/contract.ts'
+import type { ActivateMachineRequest } from '../../../wire/rest-contract.ts'
 import type { Activation, ProgramMessage } from '../port-messages.ts'
 import { deserializeError } from '../serialized-error.ts'
 

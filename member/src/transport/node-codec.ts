@@ -12,14 +12,14 @@ import type {
   MemberChangeRequest,
   MemberChangeResponse,
   NodeMessage,
-} from '../transport/transport.ts'
-import { readClockReading, writeClockReading } from './clock.gen.ts'
-import * as comparison from './comparison.gen.ts'
-import { readLeaseAsk, readLeaseTold, writeLeaseAsk, writeLeaseTold } from './leasing.gen.ts'
-import { readNested, writeUint } from './log-codec.ts'
-import { Reader, malformed } from './reader.ts'
-import * as reconfiguration from './reconfiguration.gen.ts'
-import { Writer } from './writer.ts'
+} from './transport.ts'
+import { readClockReading, writeClockReading } from '../wire/clock.gen.ts'
+import * as comparison from '../wire/comparison.gen.ts'
+import { readLeaseAsk, readLeaseTold, writeLeaseAsk, writeLeaseTold } from '../wire/leasing.gen.ts'
+import { readNested, writeUint } from '../wire/log-codec.ts'
+import { Reader, malformed } from '../wire/reader.ts'
+import * as reconfiguration from '../wire/reconfiguration.gen.ts'
+import { Writer } from '../wire/writer.ts'
 
 const REFUSED_REASONS = [
   'notLeader',

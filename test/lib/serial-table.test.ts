@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../lib/prng.ts'
-import { SerialTable } from '../../member/src/serial-table.ts'
+import { SerialTable } from '../../lib/serial-table.ts'
 
 test.each([0, 2 ** 31 - 500, 2 ** 32 - 500, 2 ** 53 - 100_000])(
   'it holds what a Map holds, in the same order, from number %i on',

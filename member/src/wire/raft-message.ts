@@ -2,7 +2,7 @@
 // local messages from the driver. The core sets `from`, `to` and `term`. On receipt, the transport
 // sets `from` to the identity of the connection.
 
-import type { Entry, Index, MemberId, SnapshotMeta, Term } from './types.ts'
+import type { Entry, Index, MemberId, SnapshotMeta, Term } from './raft-types.ts'
 
 interface Addressed {
   readonly from: MemberId
