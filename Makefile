@@ -255,7 +255,7 @@ lint-workflows: ## check GitHub's workflows and the scripts of CI and releases; 
 .PHONY: typecheck
 typecheck: $(INSTALLED) ## check the types
 	@tsc --noEmit
-	@tsc -p member/src/console/page
+	@tsc -p member/src/server/console/page
 
 .PHONY: fmt
 fmt: $(INSTALLED) ## format the sources

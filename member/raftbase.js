@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 
 const NODE_MAJOR_MIN = 24
 const LIFELINE_FD = 3
-/** A test compares these with NODE_FLAGS of src/cli/dev/members.ts. */
+/** A test compares these with NODE_FLAGS of src/tools/cli/dev/members.ts. */
 const NODE_FLAGS = [
   '--max-semi-space-size=8',
   '--no-parallel-scavenge',

@@ -36,7 +36,7 @@ describe.each([
   {
     image: 'operator',
     manifests: ['operator/package.json'],
-    roots: ['lib/', 'operator/src/', 'member/src/client/', 'member/src/rest-client/'],
+    roots: ['lib/', 'operator/src/', 'member/src/client/', 'member/src/client/rest-client/'],
     // The image gets only the bundle, and the root has the bundler.
     choice: '--workspace=operator --include-workspace-root',
   },

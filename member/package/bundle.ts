@@ -8,8 +8,8 @@ import { isBuiltin } from 'node:module'
 import { join, resolve } from 'node:path'
 import { build, type OutputChunk, type Plugin } from 'rolldown'
 import { transformSync } from 'rolldown/utils'
-import { readConsoleFiles } from '../src/console/files.ts'
-import { THREAD_ENTRIES } from '../src/start-thread.ts'
+import { readConsoleFiles } from '../src/server/console/files.ts'
+import { THREAD_ENTRIES } from '../src/server/start-thread.ts'
 import { ENTRIES, fileOf } from './entries.ts'
 
 const SOURCES = join(import.meta.dirname, '../src')

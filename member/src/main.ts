@@ -24,16 +24,16 @@ export async function main(argv: readonly string[]): Promise<number> {
   }
   const [word] = plainArguments(argv)
   if (word === undefined || word.startsWith('-')) {
-    const { runMember } = await import('./cli/member/member.ts')
+    const { runMember } = await import('./tools/cli/member/member.ts')
     return runMember(argv)
   }
   // A member does not need the table of commands.
   if (word === 'etcd') {
-    return (await import('./etcd-command/run.ts')).runEtcd(argv.slice(1))
+    return (await import('./tools/etcd-command/run.ts')).runEtcd(argv.slice(1))
   }
   const [{ runCommand }, { withStandardOutput }] = await Promise.all([
-    import('./cli/run.ts'),
-    import('./cli/output/standard-output.ts'),
+    import('./tools/cli/run.ts'),
+    import('./tools/cli/output/standard-output.ts'),
   ])
   return withStandardOutput(() => runCommand(argv))
 }

@@ -1,8 +1,8 @@
 // Measures the cost of applying one committed put, including decoding and the store, in nanoseconds
 // of this thread's CPU time. Run it with `node test/bench/apply.ts`.
 
-import { StateMachine } from '../../member/src/apply/state-machine.ts'
-import { encodeRequest } from '../../member/src/apply/request.ts'
+import { StateMachine } from '../../member/src/store/apply/state-machine.ts'
+import { encodeRequest } from '../../member/src/store/apply/request.ts'
 
 const PUTS = 100_000
 const BATCHES = 10

@@ -3,7 +3,7 @@
 // one. The keys are built before the clock starts, because that is not a member's work. Run it with
 // `node test/bench/cluster.ts [runs]`.
 
-import type { Member } from '../../member/src/node/member.ts'
+import type { Member } from '../../member/src/store/node/member.ts'
 import { MemberCluster } from '../support/member-cluster.ts'
 import { quantile, report } from './support.ts'
 

@@ -13,7 +13,7 @@ const IN_FLIGHT = 64
 const VALUE = Buffer.alloc(256, 120)
 /**
  * After this long without writes, the garbage from the writes and from startup has been collected
- * (member/src/boot/quiet-collection.ts).
+ * (member/src/server/boot/quiet-collection.ts).
  */
 const SETTLE_MS = 70_000
 

@@ -6,8 +6,8 @@
 // Times are the best of several rounds, which excludes the machine's other load.
 
 import { SeededPrng } from '../../lib/prng.ts'
-import { StoreRestorer } from '../../member/src/mvcc/restore.ts'
-import { Store } from '../../member/src/mvcc/store.ts'
+import { StoreRestorer } from '../../member/src/store/mvcc/restore.ts'
+import { Store } from '../../member/src/store/mvcc/store.ts'
 
 const KEY_BYTES = 32
 const VALUE_BYTES = 256

@@ -14,7 +14,7 @@ import {
   PEER_PROTOCOL_VERSION,
   PeerTransport,
   tcpNetwork,
-} from '../../member/src/transport/peer-transport.ts'
+} from '../../member/src/store/transport/peer-transport.ts'
 
 const [A, B] = ['000000000000000a' as MemberId, '000000000000000b' as MemberId]
 const ROLE = process.argv[2]

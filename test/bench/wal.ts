@@ -10,9 +10,9 @@ import { join } from 'node:path'
 import { systemClock, systemTimers } from '../../lib/clock.ts'
 import { systemPrng } from '../../lib/prng.ts'
 import type { Entry, MemberId } from '../../member/src/wire/raft-types.ts'
-import { DiskFileSystem } from '../../member/src/wal/disk.ts'
-import { SnapshotStore } from '../../member/src/wal/snapshot-file.ts'
-import { Wal } from '../../member/src/wal/wal.ts'
+import { DiskFileSystem } from '../../member/src/store/wal/disk.ts'
+import { SnapshotStore } from '../../member/src/store/wal/snapshot-file.ts'
+import { Wal } from '../../member/src/store/wal/wal.ts'
 
 const ROUNDS = 400
 const MEMBER = '00000000000000a1' as MemberId

@@ -1,7 +1,7 @@
 // Checks on a real member that the console, the metrics and the usage report count every call.
 
 import { expect, onTestFinished, test } from 'vitest'
-import type { ConsoleState } from '../../member/src/console/state.ts'
+import type { ConsoleState } from '../../member/src/server/console/state.ts'
 import { connect } from '../../member/src/sdk/connect.ts'
 import type { Keys } from '../../member/src/sdk/keys.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'

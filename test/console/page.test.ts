@@ -9,11 +9,11 @@ import {
   readValue,
   unescapeKey,
   writeValue,
-} from '../../member/src/display/bytes.ts'
-import { quantile, Rates } from '../../member/src/console/page/rates.ts'
-import { healthSummaryOf } from '../../member/src/console/page/health-summary.ts'
-import type { ConsoleState, Figures, MemberState } from '../../member/src/console/state.ts'
-import { percentDecode } from '../../member/src/rest/target.ts'
+} from '../../member/src/server/display/bytes.ts'
+import { quantile, Rates } from '../../member/src/server/console/page/rates.ts'
+import { healthSummaryOf } from '../../member/src/server/console/page/health-summary.ts'
+import type { ConsoleState, Figures, MemberState } from '../../member/src/server/console/state.ts'
+import { percentDecode } from '../../member/src/server/rest/target.ts'
 
 const FIGURES: Figures = {
   uptimeMs: 0,

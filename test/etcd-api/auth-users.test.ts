@@ -2,8 +2,8 @@
 // method requires (X1, X10).
 
 import { expect, test } from 'vitest'
-import { METHODS } from '../../member/src/etcd-api/methods.ts'
-import { METHOD_RULES } from '../../member/src/auth/permission-table.ts'
+import { METHODS } from '../../member/src/server/etcd-api/methods.ts'
+import { METHOD_RULES } from '../../member/src/store/auth/permission-table.ts'
 import {
   ACCEPTED,
   BAD_TOKEN,

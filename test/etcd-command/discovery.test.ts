@@ -1,10 +1,10 @@
 // Tests which initial cluster is derived from SRV records, and the errors when none can be.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { readCommandLine } from '../../member/src/etcd-command/command-line.ts'
-import { configure } from '../../member/src/etcd-command/configure.ts'
-import { type Dns, searchDomains } from '../../member/src/etcd-command/dns.ts'
-import type { Findings } from '../../member/src/etcd-command/given.ts'
+import { readCommandLine } from '../../member/src/tools/etcd-command/command-line.ts'
+import { configure } from '../../member/src/tools/etcd-command/configure.ts'
+import { type Dns, searchDomains } from '../../member/src/tools/etcd-command/dns.ts'
+import type { Findings } from '../../member/src/tools/etcd-command/given.ts'
 
 const RECORDS: Readonly<Record<string, readonly string[]>> = {
   '_etcd-server-ssl._tcp.test': ['B.test.', 'a.test'],

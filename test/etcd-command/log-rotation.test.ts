@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { openRotating } from '../../member/src/etcd-command/log-rotation.ts'
+import { openRotating } from '../../member/src/tools/etcd-command/log-rotation.ts'
 
 test.each([
   { backupsMax: 2, ageMsMax: Infinity },

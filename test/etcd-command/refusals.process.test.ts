@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'nod
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { findFlag } from '../../member/src/etcd-command/flags.ts'
+import { findFlag } from '../../member/src/tools/etcd-command/flags.ts'
 import { ETCD } from '../etcd-api/support/etcd-cluster.ts'
 import { hasPrograms } from '../support/tools.ts'
 import { freeUrls, LAUNCHER, Machine, onProgram, TEST_MS, urlFlags } from './support.ts'

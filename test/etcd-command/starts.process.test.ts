@@ -4,7 +4,7 @@
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { NODE_FLAGS } from '../../member/src/cli/dev/members.ts'
+import { NODE_FLAGS } from '../../member/src/tools/cli/dev/members.ts'
 import { Login, USER_EMPTY } from '../etcd-api/support/auth-client.ts'
 import { GrpcClient } from '../etcd-api/support/grpc-client.ts'
 import { ask } from '../etcd-api/support/http-client.ts'

@@ -4,7 +4,7 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { FEATURE_LEVEL } from '../../member/src/apply/request.ts'
+import { FEATURE_LEVEL } from '../../member/src/store/apply/request.ts'
 import { connect } from '../../member/src/sdk/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'

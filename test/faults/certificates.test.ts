@@ -4,7 +4,7 @@
 
 import { X509Certificate } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { MemberClient } from '../../member/src/rest-client/member-client.ts'
+import { MemberClient } from '../../member/src/client/rest-client/member-client.ts'
 import type { Status } from '../../member/src/wire/rest-contract.ts'
 import { testCa, leaf, revocationList } from '../support/certificates.ts'
 import { eventually } from '../support/eventually.ts'

@@ -1,7 +1,7 @@
 // A state machine from the released 0.2.0 to this version, with the released member and library.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { FEATURE_LEVEL } from '../../member/src/apply/request.ts'
+import { FEATURE_LEVEL } from '../../member/src/store/apply/request.ts'
 import * as library from '../../member/src/sdk/index.ts'
 import { COUNTER, load, PADDING } from '../member/sdk/machine/machine-load.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'

@@ -8,7 +8,7 @@ export const ALARM_MUTANTS: readonly Mutant[] = [
   {
     name: 'alarm-lets-leases-through',
     what: 'NOSPACE stops only what costs as much as a put',
-    file: 'member/src/apply/alarms.ts',
+    file: 'member/src/store/apply/alarms.ts',
     from: 'costBytes > 0',
     to: 'costBytes > 256',
     caughtBy: ['alarms'],
@@ -18,7 +18,7 @@ export const ALARM_MUTANTS: readonly Mutant[] = [
   {
     name: 'alarm-not-in-snapshot',
     what: 'a state from a snapshot has no alarms',
-    file: 'member/src/apply/state-machine.ts',
+    file: 'member/src/store/apply/state-machine.ts',
     from: 'new Alarms(restored?.alarms)',
     to: 'new Alarms()',
     caughtBy: ['state-machine safety', 'same results', 'chronicle'],

@@ -3,7 +3,7 @@
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
-import type { AlarmChange } from '../../member/src/apply/alarms.ts'
+import type { AlarmChange } from '../../member/src/store/apply/alarms.ts'
 import type { SimCluster } from '../../member/src/simulator/cluster.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 

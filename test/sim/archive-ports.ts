@@ -9,10 +9,10 @@ import type {
   BaseOffer,
   Chunks,
   ListedFile,
-} from '../../member/src/archive/ports.ts'
-import { BackupFailure } from '../../member/src/backup/failure.ts'
-import type { LogPage, LogRequest } from '../../member/src/node/log-page.ts'
-import type { Member } from '../../member/src/node/member.ts'
+} from '../../member/src/tools/archive/ports.ts'
+import { BackupFailure } from '../../member/src/tools/backup/failure.ts'
+import type { LogPage, LogRequest } from '../../member/src/store/node/log-page.ts'
+import type { Member } from '../../member/src/store/node/member.ts'
 import type { SimCluster } from '../../member/src/simulator/cluster.ts'
 import type { SimProcess } from '../../member/src/simulator/environment/process.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'

@@ -4,7 +4,7 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../lib/prng.ts'
-import { CODES, type Status } from '../../member/src/grpc/status.ts'
+import { CODES, type Status } from '../../member/src/net/grpc/status.ts'
 import * as election from '../../member/src/wire/election.gen.ts'
 import * as leases from '../../member/src/wire/lease.gen.ts'
 import * as locks from '../../member/src/wire/lock.gen.ts'

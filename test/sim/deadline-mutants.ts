@@ -2,7 +2,7 @@
 
 import type { Mutant } from './mutant.ts'
 
-const DEADLINES = 'member/src/apply/deadlines.ts'
+const DEADLINES = 'member/src/store/apply/deadlines.ts'
 const COMMON = { caughtBy: ['deadlines'], seedsMax: 5, with: { leases: true, deadlines: true } }
 
 const EVICTING = { ...COMMON, with: { ...COMMON.with, evicts: true } }
@@ -19,7 +19,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
   {
     name: 'expires-late',
     what: 'the leader looks for due keys only once a minute',
-    file: 'member/src/node/time/expirer.ts',
+    file: 'member/src/store/node/time/expirer.ts',
     from: 'timers.after(delayMs, ',
     to: 'timers.after(60_000, ',
     ...COMMON,
@@ -27,7 +27,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
   {
     name: 'deadline-not-in-snapshot',
     what: 'a snapshot leaves out the deadlines',
-    file: 'member/src/mvcc/restore.ts',
+    file: 'member/src/store/mvcc/restore.ts',
     from: 'hasDeadline ? this.#long(data - 2) : 0',
     to: '0',
     ...COMMON,
@@ -51,7 +51,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
   {
     name: 'increment-twice',
     what: 'an increment whose outcome is unknown is proposed again',
-    file: 'member/src/node/requests/keys.ts',
+    file: 'member/src/store/node/requests/keys.ts',
     from: 'return this.#member().requests.propose(body, options, incrementResult)',
     to: `const send = () => this.#member().requests.propose(body, options, incrementResult)
     return send().catch((error) => (error.code === 'OUTCOME_UNKNOWN' ? send() : Promise.reject(error)))`,
@@ -61,7 +61,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
   {
     name: 'evicts-late',
     what: 'the limit of a disposable class ignores the durable keys',
-    file: 'member/src/apply/disposable.ts',
+    file: 'member/src/store/apply/disposable.ts',
     from: 'Math.max(0, quotaBytes - durableBytes)',
     to: 'quotaBytes',
     ...EVICTING,
@@ -69,7 +69,7 @@ export const DEADLINE_MUTANTS: readonly Mutant[] = [
   {
     name: 'class-not-in-snapshot',
     what: 'a snapshot makes disposable keys durable',
-    file: 'member/src/mvcc/restore.ts',
+    file: 'member/src/store/mvcc/restore.ts',
     from: 'flags >>> DISPOSABLE_SHIFT',
     to: '0',
     ...EVICTING,

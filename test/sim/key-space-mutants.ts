@@ -6,7 +6,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'compaction-lost',
     what: 'a state from a snapshot lacks its compact revision',
-    file: 'member/src/mvcc/restore.ts',
+    file: 'member/src/store/mvcc/restore.ts',
     from: 'state.compactRevision = this.#compactRevision',
     to: '',
     caughtBy: ['state-machine safety'],
@@ -16,7 +16,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'trim-lost',
     what: 'a snapshot brings back the state without its trimmed prefixes',
-    file: 'member/src/mvcc/restore.ts',
+    file: 'member/src/store/mvcc/restore.ts',
     from: 'this.#state.trimmed = new TrimmedPrefixes(prefixes, this.#long(0))',
     to: 'void [TrimmedPrefixes, prefixes]',
     caughtBy: ['state-machine safety', 'trims', 'RaftbaseError'],
@@ -26,7 +26,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'more-than-there-is',
     what: 'a range whose limit is just reached says that there is more',
-    file: 'member/src/mvcc/range.ts',
+    file: 'member/src/store/mvcc/range.ts',
     from: 'more: count > found.length',
     to: 'more: count >= found.length',
     caughtBy: ['applications'],
@@ -36,7 +36,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'guard-of-creation',
     what: 'a transaction compares the create revision instead of the mod revision',
-    file: 'member/src/mvcc/txn.ts',
+    file: 'member/src/store/mvcc/txn.ts',
     from: 'return (slab?.main(word) ?? 0) - (compare.number ?? 0)',
     to: 'return (slab?.createRevision(word) ?? 0) - (compare.number ?? 0)',
     caughtBy: ['applications'],
@@ -46,7 +46,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'snapshot-grows',
     what: 'a snapshot includes writes that are made while it is in progress',
-    file: 'member/src/mvcc/snapshot.ts',
+    file: 'member/src/store/mvcc/snapshot.ts',
     from: 'position === slabs.length - 1 ? lastCount : slab.count',
     to: 'lastCount > 0 ? slab.count : 0',
     caughtBy: ['RaftbaseError', 'state-machine safety', 'InvariantViolation'],
@@ -57,7 +57,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'snapshot-compacted',
     what: 'a compaction removes data that a snapshot in progress needs',
-    file: 'member/src/mvcc/snapshot.ts',
+    file: 'member/src/store/mvcc/snapshot.ts',
     from: 'state.log.slabs.slice()',
     to: 'state.log.slabs',
     caughtBy: ['RaftbaseError', 'state-machine safety', 'InvariantViolation'],
@@ -68,7 +68,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'old-revision-now',
     what: 'a range at an old revision has the keys as they are now',
-    file: 'member/src/mvcc/range.ts',
+    file: 'member/src/store/mvcc/range.ts',
     from: 'state.liveAt(newest, main)',
     to: 'state.liveAt(newest, state.revision)',
     caughtBy: ['applications', 'acknowledged'],
@@ -78,7 +78,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'last-key-left',
     what: 'a delete of a range leaves its last key',
-    file: 'member/src/mvcc/write-txn.ts',
+    file: 'member/src/store/mvcc/write-txn.ts',
     from: 'place < to;',
     to: 'place < to && (place === from || state.index.next(place) < to);',
     caughtBy: ['applications'],
@@ -88,7 +88,7 @@ export const KEY_SPACE_MUTANTS: readonly Mutant[] = [
   {
     name: 'answer-of-this-member',
     what: 'a member that started from a snapshot refuses with other details than its peers',
-    file: 'member/src/apply/state-machine.ts',
+    file: 'member/src/store/apply/state-machine.ts',
     from: 'const { revision, compactRevision } = this.#store',
     to: 'const { revision } = this.#store; const compactRevision = this.#isNew ? -1 : 0',
     caughtBy: ['same results'],

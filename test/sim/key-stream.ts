@@ -2,8 +2,8 @@
 // (node/requests/keys.ts).
 
 import { RaftbaseError } from '../../lib/errors.ts'
-import type { KeyChange, KeyListener, KeyWatch } from '../../member/src/node/key-node.ts'
-import { Keys } from '../../member/src/node/requests/keys.ts'
+import type { KeyChange, KeyListener, KeyWatch } from '../../member/src/store/node/key-node.ts'
+import { Keys } from '../../member/src/store/node/requests/keys.ts'
 import { type ReceivedEvent, Watched } from './checkers/watched.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { SimProcess } from '../../member/src/simulator/environment/process.ts'

@@ -3,11 +3,11 @@
 // checkers/lease-times.ts checks the responses.
 
 import type { Prng } from '../../lib/prng.ts'
-import { toLease } from '../../member/src/apply/request.ts'
-import { keepAlive } from '../../member/src/etcd-api/services/keep-alive.ts'
-import { put } from '../../member/src/etcd-api/services/kv.ts'
-import { leaseGrant, leaseRevoke } from '../../member/src/etcd-api/services/lease.ts'
-import type { Method } from '../../member/src/etcd-api/service-context.ts'
+import { toLease } from '../../member/src/store/apply/request.ts'
+import { keepAlive } from '../../member/src/server/etcd-api/services/keep-alive.ts'
+import { put } from '../../member/src/server/etcd-api/services/kv.ts'
+import { leaseGrant, leaseRevoke } from '../../member/src/server/etcd-api/services/lease.ts'
+import type { Method } from '../../member/src/server/etcd-api/service-context.ts'
 import { encodePutRequest, newPutRequest } from '../../member/src/wire/kv.gen.ts'
 import {
   decodeLeaseGrantResponse,

@@ -2,7 +2,7 @@
 
 import type { Mutant } from './mutant.ts'
 
-const LEASES = 'member/src/node/requests/leases.ts'
+const LEASES = 'member/src/store/node/requests/leases.ts'
 
 export const LEASE_MUTANTS: readonly Mutant[] = [
   {
@@ -18,7 +18,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'checkpoint-of-any-term',
     what: 'a checkpoint outlasts the term of a leader of an older version',
-    file: 'member/src/lease/checkpoints.ts',
+    file: 'member/src/store/lease/checkpoints.ts',
     from: 'this.#inherited = this.#current',
     to: 'this.#inherited = new Map([...this.#inherited, ...this.#current])',
     caughtBy: ['lease times'],
@@ -79,7 +79,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'renewed-for-ever',
     what: 'a renewed lease is never checked again',
-    file: 'member/src/lease/lessor.ts',
+    file: 'member/src/store/lease/lessor.ts',
     from: 'else this.#putIn(lease)',
     to: '',
     caughtBy: ['lease times'],
@@ -89,7 +89,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'lease-not-in-snapshot',
     what: 'a state from a snapshot lacks its first lease',
-    file: 'member/src/apply/state-machine.ts',
+    file: 'member/src/store/apply/state-machine.ts',
     from: 'new Map(restored?.leases.map(',
     to: 'new Map(restored?.leases.slice(1).map(',
     caughtBy: ['state-machine safety', 'lease times', 'leased keys'],
@@ -99,7 +99,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'key-outlives-lease',
     what: 'one of the keys attached to a lease remains when the lease ends',
-    file: 'member/src/mvcc/store.ts',
+    file: 'member/src/store/mvcc/store.ts',
     from: 'for (const key of keys) {',
     to: 'for (const key of [...keys].slice(1)) {',
     caughtBy: ['leased keys'],

@@ -1,7 +1,7 @@
 // Scenarios of leases under single faults. Random faults are in sim.test.ts.
 
 import { expect, test } from 'vitest'
-import type { WaitingLease } from '../../member/src/node/requests/leases.ts'
+import type { WaitingLease } from '../../member/src/store/node/requests/leases.ts'
 import { Scenario } from './scenario.ts'
 
 class Question implements WaitingLease {

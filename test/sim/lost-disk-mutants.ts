@@ -6,12 +6,12 @@ export const LOST_DISK_MUTANTS: readonly Mutant[] = [
   {
     name: 'asked-once',
     what: 'an initial member learns of its lost disk at startup or never (F60)',
-    file: 'member/src/node/start/bootstrap-gate.ts',
+    file: 'member/src/store/node/start/bootstrap-gate.ts',
     from: 'return queryInitialPeer !== undefined && !directory.isInitialized',
     to: 'return queryInitialPeer === undefined && !directory.isInitialized',
     also: [
       {
-        file: 'member/src/node/start/lost-disk-detector.ts',
+        file: 'member/src/store/node/start/lost-disk-detector.ts',
         from: 'if (evidence !== undefined && !this.#matchesEvidence(evidence, name)) return false',
         to: 'if (evidence === undefined || evidence.term >= 0) return true',
       },
@@ -22,7 +22,7 @@ export const LOST_DISK_MUTANTS: readonly Mutant[] = [
   {
     name: 'old-copy-taken',
     what: 'a member on an old copy of its disk goes on, though a peer has seen it acknowledge more (F29)',
-    file: 'member/src/node/start/lost-disk-detector.ts',
+    file: 'member/src/store/node/start/lost-disk-detector.ts',
     from: 'if (raft.reachesWatermark(evidence)) return true',
     to: 'if (raft.reachesWatermark(evidence) || index >= 0) return true',
     caughtBy: ['forgotten disk'],

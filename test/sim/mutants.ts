@@ -18,14 +18,14 @@ import { STRAIN_MUTANTS } from './strain-mutants.ts'
 import { USER_MUTANTS } from './user-mutants.ts'
 import { WATCH_MUTANTS } from './watch-mutants.ts'
 
-const RAFT = 'member/src/raft'
-const NODE = 'member/src/node'
+const RAFT = 'member/src/store/raft'
+const NODE = 'member/src/store/node'
 
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'no-flush',
     what: 'the log is written but not fsynced',
-    file: 'member/src/wal/segment-writer.ts',
+    file: 'member/src/store/wal/segment-writer.ts',
     from: 'await this.#file.writeAndFsync([record], this.#tail)',
     to: 'await this.#file.write([record], this.#tail)',
     caughtBy: ['RaftbaseError', 'acknowledged', 'election safety', 'leader completeness'],
@@ -131,7 +131,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'epoch-lost',
     what: 'a state from a snapshot lacks its membership epoch (guarantee 9)',
-    file: 'member/src/apply/state-machine.ts',
+    file: 'member/src/store/apply/state-machine.ts',
     from: 'this.#membershipEpoch = restored?.membershipEpoch ?? 0',
     to: 'this.#membershipEpoch = 0',
     caughtBy: ['one cluster', 'state-machine safety'],
@@ -150,7 +150,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'checksum-ignored',
     what: 'the checksum of a log record is not verified',
-    file: 'member/src/wal/record.ts',
+    file: 'member/src/store/wal/record.ts',
     from: 'return crc32(payload, seedOf(place)) === header.payloadChecksum',
     to: 'return crc32(payload, seedOf(place)) >= 0',
     caughtBy: [
@@ -255,7 +255,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'removed-let-in',
     what: 'the handshake does not check whether the caller was removed (guarantee 6)',
-    file: 'member/src/transport/handshake.ts',
+    file: 'member/src/store/transport/handshake.ts',
     from: 'if (known.isRemoved(id)) return refuse(REMOVED)\n',
     to: '',
     caughtBy: ['one cluster'],
@@ -285,7 +285,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'level-forgotten',
     what: 'a state from a snapshot lacks the feature level',
-    file: 'member/src/apply/state-machine.ts',
+    file: 'member/src/store/apply/state-machine.ts',
     from: 'this.#level = restored?.level ?? 0',
     to: 'this.#level = 0',
     caughtBy: ['feature level', 'state-machine safety'],
@@ -295,7 +295,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'level-for-some',
     what: 'the feature level is raised above what some member understands',
-    file: 'member/src/apply/state-machine.ts',
+    file: 'member/src/store/apply/state-machine.ts',
     from: "if (level > this.commonLevel) return this.#refused('levelTooHigh')",
     to: '',
     caughtBy: ['RaftbaseError'],
@@ -305,7 +305,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'update-lost',
     what: 'an acknowledged update of a peer URL is not recorded',
-    file: 'member/src/apply/state-machine.ts',
+    file: 'member/src/store/apply/state-machine.ts',
     from: 'if (known !== undefined) this.#members.set(id, { ...known, peerUrls })',
     to: 'void [known, peerUrls]',
     caughtBy: ['peer URLs'],
@@ -355,7 +355,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'sent-bytes-kept',
     what: 'a connection never frees the queue capacity of the bytes it has sent',
-    file: 'member/src/transport/link.ts',
+    file: 'member/src/store/transport/link.ts',
     from: '      this.#queueBytes -= chunk.length\n',
     to: '',
     caughtBy: ['queue'],
@@ -365,7 +365,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'large-frame-silent',
     what: 'a peer counts as silent while a large frame arrives',
-    file: 'member/src/transport/link.ts',
+    file: 'member/src/store/transport/link.ts',
     from: '    this.#silentPeriods = 0\n    const fault = this.#parser.push(chunk)\n',
     to: '    const fault = this.#parser.push(chunk)\n    if (this.#heardFrames > 0) this.#silentPeriods = 0\n',
     caughtBy: ['links'],
@@ -375,12 +375,16 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'large-frame-stuck',
     what: 'a large frame is written at once, so that keep-alive cannot see it move',
-    file: 'member/src/transport/link.ts',
+    file: 'member/src/store/transport/link.ts',
     from: 'last.length > writeBytes ? last.subarray(writeBytes) : undefined',
     to: 'last.length > Infinity ? last.subarray(writeBytes) : undefined',
     // In version 0.3.0 and earlier, the accepting side does not repeat its pong.
     also: [
-      { file: 'member/src/transport/link.ts', from: 'if (this.#isPongOwed) this.#pong()', to: '' },
+      {
+        file: 'member/src/store/transport/link.ts',
+        from: 'if (this.#isPongOwed) this.#pong()',
+        to: '',
+      },
     ],
     caughtBy: ['links'],
     seedsMax: 20,
@@ -430,7 +434,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'snapshot-not-named',
     what: 'the log is released before the name of the snapshot is fsynced',
-    file: 'member/src/wal/snapshot-file.ts',
+    file: 'member/src/store/wal/snapshot-file.ts',
     from: 'await mustFsync(() => this.#fs.fsyncDirectory(this.#directory))',
     to: 'void mustFsync',
     caughtBy: ['RaftbaseError'],

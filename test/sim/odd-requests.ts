@@ -4,8 +4,13 @@
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
-import type { RequestBody } from '../../member/src/apply/request.ts'
-import type { DeleteRequest, PutRequest, TxnOp, TxnRequest } from '../../member/src/mvcc/store.ts'
+import type { RequestBody } from '../../member/src/store/apply/request.ts'
+import type {
+  DeleteRequest,
+  PutRequest,
+  TxnOp,
+  TxnRequest,
+} from '../../member/src/store/mvcc/store.ts'
 import { randomBody, randomTimedBody } from '../member/apply/random-requests.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import type { World } from '../../member/src/simulator/environment/world.ts'

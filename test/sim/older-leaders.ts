@@ -1,7 +1,7 @@
 // Makes the leader of every third term renew leases as 0.4.0 does, which writes no checkpoints and
 // withdraws none. It uses a checker's hook to learn of elections, and checks nothing itself.
 
-import { encodeRequest, requestIn } from '../../member/src/apply/request.ts'
+import { encodeRequest, requestIn } from '../../member/src/store/apply/request.ts'
 import type { Checker } from '../../member/src/simulator/checkers/checker.ts'
 
 export function olderLeaders(): Checker {

@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts'
 
 const QUEUE = 'member/src/client/call-queue.ts'
 const SESSION = 'member/src/client/client-session.ts'
-const SESSIONS = 'member/src/apply/client-sessions.ts'
+const SESSIONS = 'member/src/store/apply/client-sessions.ts'
 /** A write that is applied twice often shows first as a result that is out of order. */
 const COMMON = { caughtBy: ['order', 'once', 'mirror'], seedsMax: 12, isOrderedCalls: true }
 

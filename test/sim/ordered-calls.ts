@@ -4,10 +4,10 @@
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import { SeededPrng } from '../../lib/prng.ts'
-import { SESSION_LIMITS } from '../../member/src/apply/client-sessions.ts'
-import { FEATURE_LEVEL } from '../../member/src/apply/request.ts'
+import { SESSION_LIMITS } from '../../member/src/store/apply/client-sessions.ts'
+import { FEATURE_LEVEL } from '../../member/src/store/apply/request.ts'
 import type { CallOptions, Channel, Reply } from '../../member/src/client/channel.ts'
-import { status } from '../../member/src/grpc/status.ts'
+import { status } from '../../member/src/net/grpc/status.ts'
 import { Cluster } from '../../member/src/sdk/cluster.ts'
 import type { Entry } from '../../member/src/sdk/entry.ts'
 import type { Keys } from '../../member/src/sdk/keys.ts'

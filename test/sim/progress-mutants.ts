@@ -2,15 +2,15 @@
 
 import type { Mutant } from './mutant.ts'
 
-const LAG_WATCH = 'member/src/node/loop/lag-watch.ts'
-const SERVER = 'member/src/etcd-api/server.ts'
+const LAG_WATCH = 'member/src/store/node/loop/lag-watch.ts'
+const SERVER = 'member/src/server/etcd-api/server.ts'
 const CAUGHT = { caughtBy: ['progress'], seedsMax: 2 }
 
 export const PROGRESS_MUTANTS: readonly Mutant[] = [
   {
     name: 'full-disk-renews-leases',
     what: 'a member with a full disk keeps renewing leases',
-    file: 'member/src/node/loop/driver.ts',
+    file: 'member/src/store/node/loop/driver.ts',
     from: 'return this.#lag.leaseRefusal',
     to: 'return undefined',
     progress: 'fullDisk',

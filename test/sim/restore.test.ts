@@ -3,7 +3,7 @@
 // at once, and neither accepts the other's members.
 
 import { expect, test } from 'vitest'
-import { restoreDirectory } from '../../member/src/node/snapshots/restore.ts'
+import { restoreDirectory } from '../../member/src/store/node/snapshots/restore.ts'
 import { MemoryFileSystem } from '../../member/src/simulator/environment/memory-file-system.ts'
 import { place } from '../support/snapshot-files.ts'
 import { initialMembersOf, TOKEN } from '../../member/src/simulator/cluster.ts'

@@ -2,7 +2,11 @@
 // asserts what must follow. All checkers are active, and at the end all members must agree.
 
 import { SeededPrng } from '../../lib/prng.ts'
-import { BASE_SETTINGS, type NodeSettings, nodeSettings } from '../../member/src/node/settings.ts'
+import {
+  BASE_SETTINGS,
+  type NodeSettings,
+  nodeSettings,
+} from '../../member/src/store/node/settings.ts'
 import type { PeerMessage } from '../../member/src/wire/raft-message.ts'
 import type { Outcome } from '../../member/src/simulator/checkers/history.ts'
 import { allCheckers } from '../../member/src/simulator/checkers/all.ts'

@@ -75,7 +75,7 @@ export function smallLimits(seed: number): readonly Patch[] {
   return LIMITS.flatMap(([path, name, values]) => {
     const value = values[prng.next(values.length + 1)]
     if (value === undefined) return []
-    const file = `member/src/${path}`
+    const file = `member/src/store/${path}`
     if (name === SAFETY_PHASE_ONLY) {
       const use = new RegExp(`(?<!const )\\b${name}\\b`)
       return [{ file, from: use, to: `(globalThis.simSafetyPhase ? ${value} : ${name})` }]

@@ -6,7 +6,7 @@ export const STRAIN_MUTANTS: readonly Mutant[] = [
   {
     name: 'burst-deposes-leader',
     what: 'bulk data, behind which heartbeats and their responses wait, does not count as contact',
-    file: 'member/src/raft/raw-node.ts',
+    file: 'member/src/store/raft/raw-node.ts',
     from: 'noteContact(this.#state, peer)',
     to: 'void [noteContact, peer]',
     caughtBy: ['liveness'],
@@ -16,7 +16,7 @@ export const STRAIN_MUTANTS: readonly Mutant[] = [
   {
     name: 'slow-leader-deposes-itself',
     what: 'a leader with a slow disk transfers leadership although every majority needs that disk',
-    file: 'member/src/node/cluster/successor.ts',
+    file: 'member/src/store/node/cluster/successor.ts',
     from: "return jointVotes(raft.confState, new Map(isAhead)) === 'won'",
     to: 'return isAhead.some(([, ahead]) => ahead)',
     caughtBy: ['liveness'],
@@ -26,7 +26,7 @@ export const STRAIN_MUTANTS: readonly Mutant[] = [
   {
     name: 'slow-vote-elects-nobody',
     what: 'a new term begins before a slow disk has stored its vote in the last one',
-    file: 'member/src/raft/state.ts',
+    file: 'member/src/store/raft/state.ts',
     from: 'return this.durableTerm !== this.term || this.durableVote !== this.vote',
     to: 'return false',
     caughtBy: ['liveness'],

@@ -4,8 +4,8 @@
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { Prng } from '../../lib/prng.ts'
-import { OWN_WORK } from '../../member/src/node/auth-node.ts'
-import type { Member } from '../../member/src/node/member.ts'
+import { OWN_WORK } from '../../member/src/store/node/auth-node.ts'
+import type { Member } from '../../member/src/store/node/member.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import type { SimCluster } from '../../member/src/simulator/cluster.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'

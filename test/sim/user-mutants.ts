@@ -8,7 +8,7 @@ export const USER_MUTANTS: readonly Mutant[] = [
   {
     name: 'write-not-judged-when-applied',
     what: 'a put needs only a known user, and no permission',
-    file: 'member/src/apply/operations.ts',
+    file: 'member/src/store/apply/operations.ts',
     from: "return { type: 'txn', txn: { compares: [], success: [op], failure: [] } }",
     to: "return op.type === 'put' ? USER : { type: 'txn', txn: { compares: [], success: [op], failure: [] } }",
     caughtBy: ['users'],
@@ -18,7 +18,7 @@ export const USER_MUTANTS: readonly Mutant[] = [
   {
     name: 'watcher-keeps-lost-right',
     what: 'a watcher continues after its user has lost the permission',
-    file: 'member/src/etcd-api/services/watch.ts',
+    file: 'member/src/server/etcd-api/services/watch.ts',
     from: 'if (refusal !== undefined) this.#cancel(id, refusal)',
     to: '',
     caughtBy: ['users'],
@@ -28,7 +28,7 @@ export const USER_MUTANTS: readonly Mutant[] = [
   {
     name: 'users-not-in-snapshot',
     what: 'a state from a snapshot has no users',
-    file: 'member/src/apply/state-machine.ts',
+    file: 'member/src/store/apply/state-machine.ts',
     from: 'new AuthStore(restored?.auth)',
     to: 'new AuthStore()',
     caughtBy: ['state-machine safety', 'users', 'chronicle'],

@@ -3,10 +3,10 @@
 // clients of such a run have every permission.
 
 import type { Prng } from '../../lib/prng.ts'
-import { AUTH_METHODS } from '../../member/src/etcd-api/services/auth.ts'
-import { put, range } from '../../member/src/etcd-api/services/kv.ts'
-import type { Method } from '../../member/src/etcd-api/service-context.ts'
-import { watch } from '../../member/src/etcd-api/services/watch.ts'
+import { AUTH_METHODS } from '../../member/src/server/etcd-api/services/auth.ts'
+import { put, range } from '../../member/src/server/etcd-api/services/kv.ts'
+import type { Method } from '../../member/src/server/etcd-api/service-context.ts'
+import { watch } from '../../member/src/server/etcd-api/services/watch.ts'
 import * as auth from '../../member/src/wire/auth.gen.ts'
 import * as kv from '../../member/src/wire/kv.gen.ts'
 import * as watching from '../../member/src/wire/watch.gen.ts'

@@ -2,7 +2,7 @@
 
 import type { Mutant } from './mutant.ts'
 
-const WATCHERS = 'member/src/mvcc/watchers.ts'
+const WATCHERS = 'member/src/store/mvcc/watchers.ts'
 
 export const WATCH_MUTANTS: readonly Mutant[] = [
   {
@@ -28,12 +28,12 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'split-revision',
     what: 'a part of history ends within a revision, and the rest of that is skipped',
-    file: 'member/src/mvcc/history.ts',
+    file: 'member/src/store/mvcc/history.ts',
     from: ' && main !== last) {',
     to: ') {',
     also: [
       {
-        file: 'member/src/node/requests/watching.ts',
+        file: 'member/src/store/node/requests/watching.ts',
         from: 'catchUp(SLICE)',
         to: 'catchUp({ ...SLICE, recordsMax: 3 })',
       },
@@ -75,7 +75,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'value-not-before',
     what: 'the value before a change is the one after it',
-    file: 'member/src/mvcc/store.ts',
+    file: 'member/src/store/mvcc/store.ts',
     from: 'locateLive(key, main - 1)',
     to: 'locateLive(key, main)',
     caughtBy: ['watched'],

@@ -1,8 +1,8 @@
 // A client of etcd's Watch service with several watchers on one stream. It periodically requests
 // progress.
 
-import { toLease } from '../../member/src/apply/request.ts'
-import { watch } from '../../member/src/etcd-api/services/watch.ts'
+import { toLease } from '../../member/src/store/apply/request.ts'
+import { watch } from '../../member/src/server/etcd-api/services/watch.ts'
 import type { Event, KeyValue } from '../../member/src/wire/mvcc.gen.ts'
 import {
   decodeWatchResponse,

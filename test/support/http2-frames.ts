@@ -4,7 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { type Duplex, duplexPair } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
-import { encodeLiterals } from '../../member/src/http2/hpack.ts'
+import { encodeLiterals } from '../../member/src/net/http2/hpack.ts'
 
 export const DATA = 0
 export const HEADERS = 1

@@ -4,8 +4,13 @@ import { inspect } from 'node:util'
 import { type ErrorCode, hasCode } from '../../lib/errors.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 import type { Entry, HardState, MemberId, SnapshotMeta } from '../../member/src/wire/raft-types.ts'
-import type { FileSystem } from '../../member/src/wal/file-system.ts'
-import { type OpenedWal, type SaveBatch, Wal, type WalOptions } from '../../member/src/wal/wal.ts'
+import type { FileSystem } from '../../member/src/store/wal/file-system.ts'
+import {
+  type OpenedWal,
+  type SaveBatch,
+  Wal,
+  type WalOptions,
+} from '../../member/src/store/wal/wal.ts'
 import { ManualTimers } from './manual-timers.ts'
 
 export const LOG_DIRECTORY = '/data/wal'

@@ -10,17 +10,21 @@ import type { InitialMember } from '../../lib/contracts/identity.ts'
 import { RaftbaseError } from '../../lib/errors.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 import { createLogger, type Logger } from '../../lib/telemetry/logger.ts'
-import { MemberHost } from '../../member/src/node/host.ts'
-import { type Identity, identityOf } from '../../member/src/node/identity.ts'
-import type { MemberOptions } from '../../member/src/node/member-options.ts'
-import { Member } from '../../member/src/node/member.ts'
-import { BASE_SETTINGS, type NodeSettings, nodeSettings } from '../../member/src/node/settings.ts'
-import { openDataDirectory } from '../../member/src/node/start/data-directory.ts'
-import type { PeerKnowledge } from '../../member/src/node/start/bootstrap-decision.ts'
-import { MembershipSource } from '../../member/src/node/start/membership-source.ts'
-import { Starter } from '../../member/src/node/start/starter.ts'
+import { MemberHost } from '../../member/src/store/node/host.ts'
+import { type Identity, identityOf } from '../../member/src/store/node/identity.ts'
+import type { MemberOptions } from '../../member/src/store/node/member-options.ts'
+import { Member } from '../../member/src/store/node/member.ts'
+import {
+  BASE_SETTINGS,
+  type NodeSettings,
+  nodeSettings,
+} from '../../member/src/store/node/settings.ts'
+import { openDataDirectory } from '../../member/src/store/node/start/data-directory.ts'
+import type { PeerKnowledge } from '../../member/src/store/node/start/bootstrap-decision.ts'
+import { MembershipSource } from '../../member/src/store/node/start/membership-source.ts'
+import { Starter } from '../../member/src/store/node/start/starter.ts'
 import type { MemberId } from '../../member/src/wire/raft-types.ts'
-import { BASE_START } from '../../member/src/node/start/start-plan.ts'
+import { BASE_START } from '../../member/src/store/node/start/start-plan.ts'
 import {
   type Platform,
   type RealPlatform,

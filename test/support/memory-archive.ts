@@ -1,11 +1,11 @@
 // An archive's storage in memory, and ways to read it that tests and the simulator share.
 
-import type { StateMachine } from '../../member/src/apply/state-machine.ts'
-import { type Timeline, timelinesOf } from '../../member/src/archive/catalog.ts'
-import type { ArchiveStore, Chunks, ListedFile } from '../../member/src/archive/ports.ts'
-import type { ReplayOptions } from '../../member/src/archive/replay.ts'
-import { exists, notFound } from '../../member/src/backup/failure.ts'
-import { hashState } from '../../member/src/node/state-check/state-hash.ts'
+import type { StateMachine } from '../../member/src/store/apply/state-machine.ts'
+import { type Timeline, timelinesOf } from '../../member/src/tools/archive/catalog.ts'
+import type { ArchiveStore, Chunks, ListedFile } from '../../member/src/tools/archive/ports.ts'
+import type { ReplayOptions } from '../../member/src/tools/archive/replay.ts'
+import { exists, notFound } from '../../member/src/tools/backup/failure.ts'
+import { hashState } from '../../member/src/store/node/state-check/state-hash.ts'
 
 export class MemoryArchive implements ArchiveStore {
   readonly location = 'memory'

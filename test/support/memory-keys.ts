@@ -7,9 +7,9 @@ import {
   type KeyListener,
   type KeyNode,
   type KeyWatch,
-} from '../../member/src/node/key-node.ts'
-import type { KeyValue } from '../../member/src/node/types.ts'
-import type { ServingMember } from '../../member/src/node/facade.ts'
+} from '../../member/src/store/node/key-node.ts'
+import type { KeyValue } from '../../member/src/store/node/types.ts'
+import type { ServingMember } from '../../member/src/store/node/facade.ts'
 
 export class MemoryKeys implements KeyNode {
   readonly #node: Pick<ServingMember, 'get' | 'put' | 'delete'>

@@ -4,7 +4,7 @@
 
 import { systemClock } from '../../lib/clock.ts'
 import { RaftbaseError } from '../../lib/errors.ts'
-import type { AuthNode } from '../../member/src/node/auth-node.ts'
+import type { AuthNode } from '../../member/src/store/node/auth-node.ts'
 import type {
   CallOptions,
   CompactionResult,
@@ -22,10 +22,10 @@ import type {
   PeerInfo,
   PutResult,
   SnapshotExport,
-} from '../../member/src/node/types.ts'
-import type { MemberNode, ServingMember } from '../../member/src/node/facade.ts'
+} from '../../member/src/store/node/types.ts'
+import type { MemberNode, ServingMember } from '../../member/src/store/node/facade.ts'
 import type { MemberId } from '../../member/src/wire/raft-types.ts'
-import { LoadSampler } from '../../member/src/node/usage/load-sampler.ts'
+import { LoadSampler } from '../../member/src/store/node/usage/load-sampler.ts'
 import { MemoryKeys } from './memory-keys.ts'
 
 export type ClusterMode =

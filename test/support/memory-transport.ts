@@ -12,7 +12,7 @@ import type {
   PeerConnectionStatus,
   Transport,
   TransportHandler,
-} from '../../member/src/transport/transport.ts'
+} from '../../member/src/store/transport/transport.ts'
 import {
   decodeNodeMessage,
   decodePeerMessage,

@@ -4,7 +4,7 @@
 
 import { flushCompileCache, registerHooks } from 'node:module'
 
-const TARGET = new URL('../../member/src/apply/request.ts', import.meta.url).href
+const TARGET = new URL('../../member/src/store/apply/request.ts', import.meta.url).href
 const PLACE = 'export const FEATURE_LEVEL = 4\n'
 
 // Node.js saves its compile cache on exit, but tests kill their members.

@@ -3,7 +3,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { Prng } from '../../lib/prng.ts'
-import { METHODS } from '../../member/src/etcd-api/methods.ts'
+import { METHODS } from '../../member/src/server/etcd-api/methods.ts'
 
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 

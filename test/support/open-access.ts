@@ -1,8 +1,8 @@
 // The Access of a member whose cluster has no users, for tests that assemble a member from parts.
 
-import { AuthStore } from '../../member/src/auth/auth-store.ts'
-import { Store } from '../../member/src/mvcc/store.ts'
-import { Access } from '../../member/src/node/auth/access.ts'
+import { AuthStore } from '../../member/src/store/auth/auth-store.ts'
+import { Store } from '../../member/src/store/mvcc/store.ts'
+import { Access } from '../../member/src/store/node/auth/access.ts'
 import { ManualTimers } from './manual-timers.ts'
 
 export function openAccess(store = new Store()): Access {

@@ -1,10 +1,10 @@
 // Snapshot files for tests: a small real state, and the file that a member would export from it.
 
-import { StateMachine } from '../../member/src/apply/state-machine.ts'
-import { encodeRequest } from '../../member/src/apply/request.ts'
-import { sealSnapshot } from '../../member/src/wal/portable-snapshot.ts'
-import { encodeSnapshotStream } from '../../member/src/wal/snapshot-file.ts'
-import { initialMembershipOf } from '../../member/src/node/start/recovery.ts'
+import { StateMachine } from '../../member/src/store/apply/state-machine.ts'
+import { encodeRequest } from '../../member/src/store/apply/request.ts'
+import { sealSnapshot } from '../../member/src/store/wal/portable-snapshot.ts'
+import { encodeSnapshotStream } from '../../member/src/store/wal/snapshot-file.ts'
+import { initialMembershipOf } from '../../member/src/store/node/start/recovery.ts'
 import type { MemoryFileSystem } from '../../member/src/simulator/environment/memory-file-system.ts'
 
 export const SOURCE_CLUSTER = '00000000000000c1'

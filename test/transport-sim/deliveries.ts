@@ -3,9 +3,9 @@
 // connection, and as soon as the link can carry them. It also checks the limits of the send queues,
 // and that sent messages free their capacity.
 
-import { FRAME_HEADER_BYTES } from '../../member/src/transport/frame.ts'
-import type { TransportLimits } from '../../member/src/transport/options.ts'
-import type { DropReason } from '../../member/src/transport/transport.ts'
+import { FRAME_HEADER_BYTES } from '../../member/src/store/transport/frame.ts'
+import type { TransportLimits } from '../../member/src/store/transport/options.ts'
+import type { DropReason } from '../../member/src/store/transport/transport.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import type { Connection } from './connection.ts'
 import { type AnyMessage, encodedOf, type Stamp, stampOf } from './messages.ts'

@@ -5,12 +5,15 @@
 import { SeededPrng } from '../../lib/prng.ts'
 import type { PeerMessage } from '../../member/src/wire/raft-message.ts'
 import type { MemberId } from '../../member/src/wire/raft-types.ts'
-import { PEER_PROTOCOL_VERSION, PeerTransport } from '../../member/src/transport/peer-transport.ts'
+import {
+  PEER_PROTOCOL_VERSION,
+  PeerTransport,
+} from '../../member/src/store/transport/peer-transport.ts'
 import type {
   DropReason,
   NodeMessage,
   TransportHandler,
-} from '../../member/src/transport/transport.ts'
+} from '../../member/src/store/transport/transport.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import { SimProcess } from '../../member/src/simulator/environment/process.ts'
 import type { World } from '../../member/src/simulator/environment/world.ts'

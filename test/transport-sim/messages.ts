@@ -4,8 +4,8 @@
 import type { Prng } from '../../lib/prng.ts'
 import type { PeerMessage } from '../../member/src/wire/raft-message.ts'
 import type { Entry, MemberId } from '../../member/src/wire/raft-types.ts'
-import type { NodeMessage } from '../../member/src/transport/transport.ts'
-import { encodeNodeMessage } from '../../member/src/transport/node-codec.ts'
+import type { NodeMessage } from '../../member/src/store/transport/transport.ts'
+import { encodeNodeMessage } from '../../member/src/store/transport/node-codec.ts'
 import { encodePeerMessage } from '../../member/src/wire/raft-codec.ts'
 
 /** The identity of a message. */

@@ -2,7 +2,12 @@
 // gets its own PeerNetwork. The HTTP on top of it is that of Node.js.
 
 import type { Prng } from '../../lib/prng.ts'
-import type { PeerNetwork, PeerPort, Server, Socket } from '../../member/src/transport/socket.ts'
+import type {
+  PeerNetwork,
+  PeerPort,
+  Server,
+  Socket,
+} from '../../member/src/store/transport/socket.ts'
 import { SimProcess } from '../../member/src/simulator/environment/process.ts'
 import type { World } from '../../member/src/simulator/environment/world.ts'
 import { Connection, type Side } from './connection.ts'

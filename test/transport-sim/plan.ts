@@ -2,7 +2,7 @@
 // the faults with their times, and transport limits so small that each is reached many times.
 
 import { SeededPrng, type Prng } from '../../lib/prng.ts'
-import type { TransportLimits } from '../../member/src/transport/options.ts'
+import type { TransportLimits } from '../../member/src/store/transport/options.ts'
 import { drawFaults, type Fault } from './fault-plan.ts'
 import type { WireProfile } from './pipe.ts'
 

@@ -1,7 +1,7 @@
 // The interface of the transport that carries a client's calls to a member, either to another
 // thread of this process or over the network.
 
-import type { Status } from '../grpc/status.ts'
+import type { Status } from '../net/grpc/status.ts'
 
 export interface CallOptions {
   /** The default is 10,000. A write that times out may reject with OUTCOME_UNKNOWN. */

@@ -5,7 +5,7 @@ import { reasonOf } from '../../../lib/net/connection-reason.ts'
 import { whyUntrusted } from '../../../lib/tls/dialled-certificate.ts'
 import { SPEAKS_NO_TLS, dialProblem } from '../../../lib/tls/handshake-failure.ts'
 import { refusalOf } from '../../../lib/tls/validation.ts'
-import { Failure } from '../http2/failure.ts'
+import { Failure } from '../net/http2/failure.ts'
 import type { Credentials } from './credentials.ts'
 
 interface Attempt {

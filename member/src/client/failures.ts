@@ -2,7 +2,7 @@
 // matches etcd's exact messages, because they are more specific than the gRPC code.
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
-import { CODES, type Status, type StatusDetails } from '../grpc/status.ts'
+import { CODES, type Status, type StatusDetails } from '../net/grpc/status.ts'
 import type { Reply } from './channel.ts'
 
 export const LEADERLESS = 'the members have no leader: a majority has to be up and connected'

@@ -2,7 +2,7 @@
 // member no longer accepts its token. A member checks the token before it does anything, so the
 // refusal is reported as "not applied" and the caller retries.
 
-import { CODES, status, type Status } from '../grpc/status.ts'
+import { CODES, status, type Status } from '../net/grpc/status.ts'
 import { decodeAuthenticateResponse, encodeAuthenticateRequest } from '../wire/auth.gen.ts'
 import type { ClientDependencies } from './caller.ts'
 import type {

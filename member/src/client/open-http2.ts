@@ -3,7 +3,7 @@
 import net from 'node:net'
 import tls from 'node:tls'
 import { ADDRESS_TIMEOUT_MS } from '../../../lib/net/far-hosts.ts'
-import { ClientConnection, type ClientEvents } from '../http2/client-connection.ts'
+import { ClientConnection, type ClientEvents } from '../net/http2/client-connection.ts'
 import type { AddressOrder } from './address-order.ts'
 import type { Credentials } from './credentials.ts'
 import { endOfTurn } from './end-of-turn.ts'

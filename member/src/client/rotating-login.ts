@@ -2,7 +2,7 @@
 // and the cluster's record of it never change at the same moment, so this channel keeps the old
 // account until the new one works, and reports a wrong password as a reason to retry.
 
-import { CODES, status, type Status } from '../grpc/status.ts'
+import { CODES, status, type Status } from '../net/grpc/status.ts'
 import type { ClientDependencies } from './caller.ts'
 import type { Channel, Listener, Reply, SendOptions, StreamingCall } from './channel.ts'
 import { sentenceOf, WRONG_PASSWORD } from './failures.ts'

@@ -4,7 +4,7 @@
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { CODES } from '../grpc/status.ts'
+import { CODES } from '../net/grpc/status.ts'
 import type { Channel } from './channel.ts'
 import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
 import type { Method } from './methods.ts'

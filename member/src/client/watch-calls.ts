@@ -4,7 +4,7 @@
 
 import type { TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { RaftbaseError } from '../../../lib/errors.ts'
-import { status, type Status } from '../grpc/status.ts'
+import { status, type Status } from '../net/grpc/status.ts'
 import {
   decodeWatchResponse,
   encodeWatchRequest,

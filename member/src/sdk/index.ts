@@ -44,7 +44,7 @@ export type { LockOptions, TenureOptions, TryLockResult, Work } from './locks.ts
 export type { Message, Subscription, TopicOptions } from './topics/subscription.ts'
 export type { Transaction } from './transaction.ts'
 export type { KeyWrite } from './write-list.ts'
-export type { NodeInfo, NodeStatus } from '../node/types.ts'
+export type { NodeInfo, NodeStatus } from '../store/node/types.ts'
 export type { DisposableUsage } from '../wire/disposable.ts'
 export {
   EmbeddedMember,

@@ -8,7 +8,7 @@ import type { CallOptions } from '../client/channel.ts'
 import { type Access, dial } from '../client/dial.ts'
 import { isRetryable, mayHaveHappened } from '../client/failures.ts'
 import { MEMBER_LIST, MEMBER_REMOVE, MOVE_LEADER, STATUS } from '../client/methods.ts'
-import { CODES } from '../grpc/status.ts'
+import { CODES } from '../net/grpc/status.ts'
 
 const RETRY_MS = 200
 /** An attempt with less time would only replace the cluster's refusal by a timeout. */

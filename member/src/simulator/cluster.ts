@@ -3,9 +3,9 @@
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { hasCode } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
-import { type Identity, identityOf, memberIdOf } from '../node/identity.ts'
-import { requestIn } from '../apply/request.ts'
-import type { StateMachine } from '../apply/state-machine.ts'
+import { type Identity, identityOf, memberIdOf } from '../store/node/identity.ts'
+import { requestIn } from '../store/apply/request.ts'
+import type { StateMachine } from '../store/apply/state-machine.ts'
 import type { MemberId } from '../wire/raft-types.ts'
 import {
   type AcknowledgedAddress,
@@ -16,8 +16,8 @@ import {
   type View,
 } from './checkers/checker.ts'
 import { History } from './checkers/history.ts'
-import { describeCluster } from '../node/start/join-plan.ts'
-import type { Member } from '../node/member.ts'
+import { describeCluster } from '../store/node/start/join-plan.ts'
+import type { Member } from '../store/node/member.ts'
 import type { LogSink } from './environment/log.ts'
 import { isBug, isDamageReport } from './exit-causes.ts'
 import { SimMember, urlOf } from './member.ts'

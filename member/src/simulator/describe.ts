@@ -1,7 +1,7 @@
 // Formats messages and log lines for the timeline.
 
 import type { MemberId } from '../wire/raft-types.ts'
-import { describeMessage } from '../raft/describe.ts'
+import { describeMessage } from '../store/raft/describe.ts'
 import { decodeNodeMessage, decodePeerMessage } from '../wire/raft-codec.ts'
 
 /** One encoded message on the network. */

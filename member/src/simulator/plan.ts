@@ -3,9 +3,9 @@
 // shrunk by running the same plan again with some faults left out.
 
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
-import { FEATURE_LEVEL } from '../apply/request.ts'
+import { FEATURE_LEVEL } from '../store/apply/request.ts'
 import type { AutoCompaction } from '../config/compaction-config.ts'
-import { BASE_SETTINGS, type NodeSettings, nodeSettings } from '../node/settings.ts'
+import { BASE_SETTINGS, type NodeSettings, nodeSettings } from '../store/node/settings.ts'
 import type { DiskSpeed } from './environment/disk.ts'
 import {
   drawDiskLosses,

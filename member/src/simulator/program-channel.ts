@@ -2,8 +2,8 @@
 // another, as a network client does.
 
 import type { CallOptions, Channel, StreamingCall, Listener, Reply } from '../client/channel.ts'
-import { METHODS } from '../etcd-api/methods.ts'
-import { CODES, status, type Status } from '../grpc/status.ts'
+import { METHODS } from '../server/etcd-api/methods.ts'
+import { CODES, status, type Status } from '../net/grpc/status.ts'
 import type { FrontEnd } from './front-end.ts'
 import type { SimMember } from './member.ts'
 

@@ -4,9 +4,9 @@
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Prng } from '../../../lib/prng.ts'
-import { OWN_WORK } from '../node/auth-node.ts'
-import type { Member } from '../node/member.ts'
-import type { KeyValue } from '../node/types.ts'
+import { OWN_WORK } from '../store/node/auth-node.ts'
+import type { Member } from '../store/node/member.ts'
+import type { KeyValue } from '../store/node/types.ts'
 import type { History, Outcome, ReadValue, Request, Response } from './checkers/history.ts'
 import type { SimMember } from './member.ts'
 import type { SimProcess } from './environment/process.ts'

@@ -1,7 +1,7 @@
 // `compact` drops the history of a cluster's keys, which frees space under its quota.
 
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
-import { problemOf } from '../../../member/src/rest-client/body.ts'
+import { problemOf } from '../../../member/src/client/rest-client/body.ts'
 import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure } from '../failure.ts'

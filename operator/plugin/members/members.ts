@@ -2,15 +2,19 @@
 // retried once at a serving member. A write is retried only if it was certainly not sent.
 
 import type { Duplex } from 'node:stream'
-import { objectOf, problemOf, type RestResponse } from '../../../member/src/rest-client/body.ts'
-import { eventsOf, WATCH_EVENT_BYTES_MAX } from '../../../member/src/rest-client/events.ts'
-import { RequestError } from '../../../member/src/rest-client/request-error.ts'
+import {
+  objectOf,
+  problemOf,
+  type RestResponse,
+} from '../../../member/src/client/rest-client/body.ts'
+import { eventsOf, WATCH_EVENT_BYTES_MAX } from '../../../member/src/client/rest-client/events.ts'
+import { RequestError } from '../../../member/src/client/rest-client/request-error.ts'
 import {
   type Connection,
   download,
   request,
   type RestRequest,
-} from '../../../member/src/rest-client/request.ts'
+} from '../../../member/src/client/rest-client/request.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { memberHost, PORTS } from '../../src/api/names.ts'
 import { PODS } from '../../src/api/resource-types.ts'

@@ -4,8 +4,8 @@
 import http from 'node:http'
 import https from 'node:https'
 import { codeOf } from '../../../lib/net/connection-reason.ts'
-import { RequestError } from '../../../member/src/rest-client/request-error.ts'
-import type { Connection } from '../../../member/src/rest-client/request.ts'
+import { RequestError } from '../../../member/src/client/rest-client/request-error.ts'
+import type { Connection } from '../../../member/src/client/rest-client/request.ts'
 import type { MemberResponse } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
 

@@ -8,8 +8,11 @@ import { ACTIVATE_MACHINE_PATH } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
 import { unreachable } from '../../../lib/assert.ts'
 import type { Timers } from '../../../lib/clock.ts'
-import { problemOf, type RestResponse } from '../../../member/src/rest-client/body.ts'
-import { request as send, type RestRequest } from '../../../member/src/rest-client/request.ts'
+import { problemOf, type RestResponse } from '../../../member/src/client/rest-client/body.ts'
+import {
+  request as send,
+  type RestRequest,
+} from '../../../member/src/client/rest-client/request.ts'
 import { RESPONSE_BYTES_MAX, ConnectionPool, noResponseOf } from './connections.ts'
 import type {
   ChangeResponse,

@@ -5,7 +5,7 @@ import type { ArchiveReport } from '../../../lib/contracts/archive-report.ts'
 import { CLIENT_PATHS, type ClientStatus } from '../../../lib/contracts/client-pod.ts'
 import type { Timers } from '../../../lib/clock.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
-import { request } from '../../../member/src/rest-client/request.ts'
+import { request } from '../../../member/src/client/rest-client/request.ts'
 import { RESPONSE_BYTES_MAX, ConnectionPool, noResponseOf } from './connections.ts'
 import type { MemberTrust } from './trust.ts'
 import type {

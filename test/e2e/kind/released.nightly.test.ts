@@ -2,7 +2,7 @@
 // takes them over, and both upgrade, roll back and upgrade for good, while clients write.
 
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
+import { FEATURE_LEVEL } from '../../../member/src/store/apply/request.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { VERSION } from '../../../member/src/version.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'

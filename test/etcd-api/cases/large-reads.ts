@@ -2,7 +2,7 @@
 // JSON.
 
 import { beforeAll, expect, test } from 'vitest'
-import { toJson } from '../../../member/src/client-url/json-messages.ts'
+import { toJson } from '../../../member/src/server/client-url/json-messages.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'
 import { encoded } from '../support/etcd-client.ts'
 import { ask } from '../support/http-client.ts'

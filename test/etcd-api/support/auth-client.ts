@@ -1,7 +1,7 @@
 // A gRPC client with or without a token. Requests and responses use the JSON gateway's format,
 // except that keys and values are plain text.
 
-import { fromJson, toJson } from '../../../member/src/client-url/json-messages.ts'
+import { fromJson, toJson } from '../../../member/src/server/client-url/json-messages.ts'
 import { Refused, refusalOf } from './etcd-client.ts'
 import type { GrpcCall, GrpcClient } from './grpc-client.ts'
 

@@ -1,7 +1,7 @@
 // A member that flips one bit of a value in its memory when the test sends it the key.
 
 import { main } from '../../../member/src/main.ts'
-import { MemberHost } from '../../../member/src/node/host.ts'
+import { MemberHost } from '../../../member/src/store/node/host.ts'
 
 // oxlint-disable-next-line typescript/unbound-method -- it is called with its object below.
 const { attach } = MemberHost.prototype

@@ -4,7 +4,7 @@
 // Responses get lost, and calls are repeated. At the end, every member must have the membership of
 // the last acknowledged calls.
 
-import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
+import { FEATURE_LEVEL } from '../../../member/src/store/apply/request.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 import { Churn } from './churn.ts'

@@ -1,10 +1,10 @@
 // Tests alarms in the replicated state: their feature level, their limit, snapshots and restores.
 
 import { expect, test } from 'vitest'
-import { type AlarmChange, ALARMS_MAX } from '../../../member/src/apply/alarms.ts'
-import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
+import { type AlarmChange, ALARMS_MAX } from '../../../member/src/store/apply/alarms.ts'
+import { encodeRequest, type RequestBody } from '../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const idOf = (n: number): MemberId => String(n).padStart(16, '0') as MemberId

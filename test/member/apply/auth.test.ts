@@ -2,15 +2,15 @@
 // authorized, and what snapshots and restores keep.
 
 import { expect, test } from 'vitest'
-import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
+import { encodeRequest, type RequestBody } from '../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
 import {
   AUTH_BYTES_MAX,
   type AuthChange,
   type Caller,
-} from '../../../member/src/auth/auth-store.ts'
-import { OWN_WORK } from '../../../member/src/node/auth-node.ts'
+} from '../../../member/src/store/auth/auth-store.ts'
+import { OWN_WORK } from '../../../member/src/store/node/auth-node.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId

@@ -9,10 +9,14 @@ import {
   type RequestBody,
   RequestEncoder,
   requestCost,
-} from '../../../member/src/apply/request.ts'
-import { type Need, refusalOfNeed, StateMachine } from '../../../member/src/apply/state-machine.ts'
-import type { AuthChange, Caller } from '../../../member/src/auth/auth-store.ts'
-import type { TxnOp, TxnRequest } from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/apply/request.ts'
+import {
+  type Need,
+  refusalOfNeed,
+  StateMachine,
+} from '../../../member/src/store/apply/state-machine.ts'
+import type { AuthChange, Caller } from '../../../member/src/store/auth/auth-store.ts'
+import type { TxnOp, TxnRequest } from '../../../member/src/store/mvcc/store.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId

@@ -2,17 +2,17 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { fromDelete, fromTxn } from '../../../member/src/apply/kv-convert.ts'
-import { expiriesOf } from '../../../member/src/apply/put-expiries.ts'
+import { fromDelete, fromTxn } from '../../../member/src/store/apply/kv-convert.ts'
+import { expiriesOf } from '../../../member/src/store/apply/put-expiries.ts'
 import {
   decodeRequest,
   decodeWrite,
   encodeRequest,
   type RequestBody,
-} from '../../../member/src/apply/request.ts'
-import { encodeResults } from '../../../member/src/apply/responses.ts'
-import { isBulk, StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { atOnce } from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/apply/request.ts'
+import { encodeResults } from '../../../member/src/store/apply/responses.ts'
+import { isBulk, StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { atOnce } from '../../../member/src/store/mvcc/store.ts'
 import { type BatchCall, BatchCallKind as KIND } from '../../../member/src/wire/batch.gen.ts'
 import * as keys from '../../../member/src/wire/keys.gen.ts'
 import { encodeDeleteRangeRequest } from '../../../member/src/wire/kv.gen.ts'

@@ -2,8 +2,8 @@
 // refused for lack of space.
 
 import { expect, test } from 'vitest'
-import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
+import { encodeRequest, type RequestBody } from '../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId

@@ -2,11 +2,15 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { encodeRequest, type RequestBody, requestIn } from '../../../member/src/apply/request.ts'
-import { isBulk, StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
-import { atOnce } from '../../../member/src/mvcc/store.ts'
-import { hashState } from '../../../member/src/node/state-check/state-hash.ts'
+import {
+  encodeRequest,
+  type RequestBody,
+  requestIn,
+} from '../../../member/src/store/apply/request.ts'
+import { isBulk, StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
+import { atOnce } from '../../../member/src/store/mvcc/store.ts'
+import { hashState } from '../../../member/src/store/node/state-check/state-hash.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const id = '0000000000000001' as MemberId

@@ -2,12 +2,16 @@
 // survives snapshots and restores, and counts against the quota.
 
 import { beforeEach, expect, test } from 'vitest'
-import { encodeRequest, type RequestBody, requestCost } from '../../../member/src/apply/request.ts'
+import {
+  encodeRequest,
+  type RequestBody,
+  requestCost,
+} from '../../../member/src/store/apply/request.ts'
 import {
   type ApplyOutcome,
   type MemberRecord,
   StateMachine,
-} from '../../../member/src/apply/state-machine.ts'
+} from '../../../member/src/store/apply/state-machine.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId

@@ -7,9 +7,9 @@ import {
   encodeRequest,
   FEATURE_LEVEL,
   type RequestBody,
-} from '../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import type { AuthChange } from '../../../member/src/auth/auth-store.ts'
+} from '../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import type { AuthChange } from '../../../member/src/store/auth/auth-store.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId

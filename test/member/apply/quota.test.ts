@@ -1,7 +1,7 @@
 // Tests when a store near its quota reports that it is full.
 
 import { describe, expect, test } from 'vitest'
-import { Quota } from '../../../member/src/apply/quota.ts'
+import { Quota } from '../../../member/src/store/apply/quota.ts'
 
 const QUOTA_BYTES = 10_000
 

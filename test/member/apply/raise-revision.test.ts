@@ -6,8 +6,8 @@ import {
   encodeRequest,
   RAISED_REVISION_MAX,
   type RequestBody,
-} from '../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
+} from '../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const id = '0000000000000001' as MemberId

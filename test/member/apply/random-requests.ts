@@ -3,8 +3,8 @@
 // bytes that are not a request.
 
 import type { Prng } from '../../../lib/prng.ts'
-import type { RequestBody } from '../../../member/src/apply/request.ts'
-import { encodeRequest, FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
+import type { RequestBody } from '../../../member/src/store/apply/request.ts'
+import { encodeRequest, FEATURE_LEVEL } from '../../../member/src/store/apply/request.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import type {
   Compare,
@@ -13,7 +13,7 @@ import type {
   RangeQuery,
   TxnOp,
   TxnRequest,
-} from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/mvcc/store.ts'
 
 export const MEMBER_IDS = ['1', 'a', 'f'].map((digit) => digit.padStart(16, '0') as MemberId)
 export const ORIGIN = '8f3c6a5be2d10977'

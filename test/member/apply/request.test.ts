@@ -12,8 +12,8 @@ import {
   encodeConfChangeContext,
   encodeRequest,
   requestCost,
-} from '../../../member/src/apply/request.ts'
-import { toRange, toSafe, toTxn } from '../../../member/src/apply/kv-convert.ts'
+} from '../../../member/src/store/apply/request.ts'
+import { toRange, toSafe, toTxn } from '../../../member/src/store/apply/kv-convert.ts'
 import { newCompare, newRangeRequest, newTxnRequest } from '../../../member/src/wire/kv.gen.ts'
 import {
   decodeRequest as decodeWire,

@@ -2,10 +2,10 @@
 // like one that applied the whole log (guarantee 9).
 
 import { expect, test } from 'vitest'
-import { encodeRequest, type RequestBody } from '../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
-import type { AuthChange, Caller } from '../../../member/src/auth/auth-store.ts'
+import { encodeRequest, type RequestBody } from '../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
+import type { AuthChange, Caller } from '../../../member/src/store/auth/auth-store.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId

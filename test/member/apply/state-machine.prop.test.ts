@@ -8,12 +8,12 @@ import {
   type ApplyResult,
   type MemberRecord,
   StateMachine,
-} from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
-import { type RequestBody, encodeRequest } from '../../../member/src/apply/request.ts'
-import { Records } from '../../../member/src/mvcc/records.ts'
-import { atOnce } from '../../../member/src/mvcc/store.ts'
-import { hashState } from '../../../member/src/node/state-check/state-hash.ts'
+} from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
+import { type RequestBody, encodeRequest } from '../../../member/src/store/apply/request.ts'
+import { Records } from '../../../member/src/store/mvcc/records.ts'
+import { atOnce } from '../../../member/src/store/mvcc/store.ts'
+import { hashState } from '../../../member/src/store/node/state-check/state-hash.ts'
 import { MEMBER_IDS, ORIGIN, randomEntryData } from './random-requests.ts'
 
 const ENTRIES = 2500

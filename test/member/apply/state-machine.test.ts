@@ -6,13 +6,13 @@ import {
   type RequestBody,
   encodeConfChangeContext,
   encodeRequest,
-} from '../../../member/src/apply/request.ts'
+} from '../../../member/src/store/apply/request.ts'
 import {
   type ApplyOutcome,
   type MemberRecord,
   StateMachine,
-} from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
+} from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
 import type { ConfState, MemberId } from '../../../member/src/wire/raft-types.ts'
 import * as wire from '../../../member/src/wire/request.gen.ts'
 import { newPutRequest } from '../../../member/src/wire/kv.gen.ts'

@@ -2,9 +2,9 @@
 // before memory is allocated for it.
 
 import { expect, test } from 'vitest'
-import { encodeRequest } from '../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
+import { encodeRequest } from '../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId

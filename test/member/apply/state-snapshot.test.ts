@@ -8,9 +8,9 @@ import {
   encodeRequest,
   FEATURE_LEVEL,
   type RequestBody,
-} from '../../../member/src/apply/request.ts'
-import { type MemberRecord, StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
+} from '../../../member/src/store/apply/request.ts'
+import { type MemberRecord, StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
 import type { ConfState } from '../../../member/src/wire/raft-types.ts'
 import { confStateOf, memberId } from '../raft/cluster.ts'
 

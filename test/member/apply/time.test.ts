@@ -1,14 +1,14 @@
 // Timestamps, the lineage and the revision table in the replicated state.
 
 import { expect, test } from 'vitest'
-import { type RequestBody, RequestEncoder } from '../../../member/src/apply/request.ts'
-import { RevisionBlock } from '../../../member/src/apply/revision-block.ts'
-import { RevisionTable } from '../../../member/src/apply/revision-table.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
-import type { Caller } from '../../../member/src/auth/auth-store.ts'
-import { OWN_WORK } from '../../../member/src/node/auth-node.ts'
-import { hashState } from '../../../member/src/node/state-check/state-hash.ts'
+import { type RequestBody, RequestEncoder } from '../../../member/src/store/apply/request.ts'
+import { RevisionBlock } from '../../../member/src/store/apply/revision-block.ts'
+import { RevisionTable } from '../../../member/src/store/apply/revision-table.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
+import type { Caller } from '../../../member/src/store/auth/auth-store.ts'
+import { OWN_WORK } from '../../../member/src/store/node/auth-node.ts'
+import { hashState } from '../../../member/src/store/node/state-check/state-hash.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const id = '0000000000000001' as MemberId

@@ -5,23 +5,23 @@ import {
   encodeRequest,
   FEATURE_LEVEL,
   type RequestBody,
-} from '../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { Archiver } from '../../../member/src/archive/archiver.ts'
-import { isBase, isLog, type Timeline } from '../../../member/src/archive/catalog.ts'
-import type { ArchiveKeys } from '../../../member/src/archive/keys.ts'
-import { type ArchivePolicy, DEFAULT_POLICY } from '../../../member/src/archive/policy.ts'
-import type { ArchiveSource, BaseOffer } from '../../../member/src/archive/ports.ts'
-import { loadPoint, type ReplayOptions } from '../../../member/src/archive/replay.ts'
-import type { RestorePoint } from '../../../member/src/archive/restore-plan.ts'
-import { verifyTimeline } from '../../../member/src/archive/verify.ts'
+} from '../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { Archiver } from '../../../member/src/tools/archive/archiver.ts'
+import { isBase, isLog, type Timeline } from '../../../member/src/tools/archive/catalog.ts'
+import type { ArchiveKeys } from '../../../member/src/tools/archive/keys.ts'
+import { type ArchivePolicy, DEFAULT_POLICY } from '../../../member/src/tools/archive/policy.ts'
+import type { ArchiveSource, BaseOffer } from '../../../member/src/tools/archive/ports.ts'
+import { loadPoint, type ReplayOptions } from '../../../member/src/tools/archive/replay.ts'
+import type { RestorePoint } from '../../../member/src/tools/archive/restore-plan.ts'
+import { verifyTimeline } from '../../../member/src/tools/archive/verify.ts'
 import {
   checksumOf,
   type LogHead,
   type LogPage,
   type LogRequest,
-} from '../../../member/src/node/log-page.ts'
-import { initialMembershipOf } from '../../../member/src/node/start/recovery.ts'
+} from '../../../member/src/store/node/log-page.ts'
+import { initialMembershipOf } from '../../../member/src/store/node/start/recovery.ts'
 import type { Entry } from '../../../member/src/wire/raft-types.ts'
 import { simLogger } from '../../../member/src/simulator/environment/log.ts'
 import { EPOCH_MS, SimProcess } from '../../../member/src/simulator/environment/process.ts'

@@ -4,8 +4,8 @@
 
 import type { ServerResponse } from 'node:http'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ClusterLog } from '../../../member/src/archive/cluster-log.ts'
-import { encodePage } from '../../../member/src/node/feed/page-codec.ts'
+import { ClusterLog } from '../../../member/src/tools/archive/cluster-log.ts'
+import { encodePage } from '../../../member/src/store/node/feed/page-codec.ts'
 import { collect } from '../../support/log-harness.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { SOURCE_CLUSTER } from '../../support/snapshot-files.ts'

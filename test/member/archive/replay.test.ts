@@ -3,9 +3,9 @@
 
 import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
-import { decodeWrite, FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
-import { seal } from '../../../member/src/archive/sealed-file.ts'
-import { connectionFailure } from '../../../member/src/backup/failure.ts'
+import { decodeWrite, FEATURE_LEVEL } from '../../../member/src/store/apply/request.ts'
+import { seal } from '../../../member/src/tools/archive/sealed-file.ts'
+import { connectionFailure } from '../../../member/src/tools/backup/failure.ts'
 import { increment } from '../../sim/batches/rig.ts'
 import { joined } from '../../support/memory-archive.ts'
 import { fileOf } from '../../support/snapshot-files.ts'

@@ -9,7 +9,7 @@ import {
   AuthStore,
   type Caller,
   PERMISSION_TYPES,
-} from '../../../member/src/auth/auth-store.ts'
+} from '../../../member/src/store/auth/auth-store.ts'
 
 const USERS = ['root', 'ann', 'bob']
 const ROLES = ['root', 'x', 'y']

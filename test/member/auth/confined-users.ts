@@ -1,7 +1,7 @@
 // Root and two users who are each confined to a prefix, for the tests of shared limits.
 
 import { prefixEnd } from '../../../lib/bytes.ts'
-import type { AuthChange } from '../../../member/src/auth/records.ts'
+import type { AuthChange } from '../../../member/src/store/auth/records.ts'
 
 /** `hog` may use the keys below `hog` and `machine/hog`, and `other` likewise. */
 export const CONFINED_USERS: readonly AuthChange[] = [

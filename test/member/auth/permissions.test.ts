@@ -2,7 +2,11 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { Coverage, isValidRange, type KeyRange } from '../../../member/src/auth/permissions.ts'
+import {
+  Coverage,
+  isValidRange,
+  type KeyRange,
+} from '../../../member/src/store/auth/permissions.ts'
 
 const LETTERS = ['\0', 'a', 'b']
 

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
+import { DiskFileSystem } from '../../../member/src/store/wal/disk.ts'
 import { canMountSmallDisks, withSmallDisk } from '../../support/s3-server.ts'
 import { LAUNCHER, run } from '../cli/support.ts'
 import {

@@ -1,7 +1,7 @@
 // Tests when the log warns about an initial member that has never joined.
 
 import { expect, test, vi } from 'vitest'
-import { absentInitialMemberCheck } from '../../../member/src/boot/absent-initial-members.ts'
+import { absentInitialMemberCheck } from '../../../member/src/server/boot/absent-initial-members.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 test.each([

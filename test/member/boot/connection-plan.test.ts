@@ -2,8 +2,14 @@
 // F45).
 
 import { expect, test } from 'vitest'
-import { descriptorsMax, parseDescriptorsMax } from '../../../member/src/metrics/descriptors.ts'
-import { connectionMemoryBytes, planConnections } from '../../../member/src/boot/connection-plan.ts'
+import {
+  descriptorsMax,
+  parseDescriptorsMax,
+} from '../../../member/src/server/metrics/descriptors.ts'
+import {
+  connectionMemoryBytes,
+  planConnections,
+} from '../../../member/src/server/boot/connection-plan.ts'
 import { configOf } from '../listener/support.ts'
 
 const LIMITS = `Limit                     Soft Limit           Hard Limit           Units

@@ -5,9 +5,9 @@ import * as disk from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { DataLayout } from '../../../member/src/boot/data-layout.ts'
-import { hasMemberData, refuseEtcdData } from '../../../member/src/boot/etcd-data.ts'
-import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
+import { DataLayout } from '../../../member/src/server/boot/data-layout.ts'
+import { hasMemberData, refuseEtcdData } from '../../../member/src/server/boot/etcd-data.ts'
+import { DiskFileSystem } from '../../../member/src/store/wal/disk.ts'
 
 const FILES = ['wal/1.wal', 'snap/1.snap', 'lives.json', 'member.json']
 

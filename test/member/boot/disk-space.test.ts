@@ -8,8 +8,8 @@ import {
   DiskSpace,
   capacityFromBlocks,
   diskCapacityOf,
-} from '../../../member/src/boot/disk-space.ts'
-import type { DiskCapacity } from '../../../member/src/node/types.ts'
+} from '../../../member/src/server/boot/disk-space.ts'
+import type { DiskCapacity } from '../../../member/src/store/node/types.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const CAPACITY: DiskCapacity = { sizeBytes: 1000, freeBytes: 400 }

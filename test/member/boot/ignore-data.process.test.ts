@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
-import { ignoreInGit } from '../../../member/src/boot/ignore-data.ts'
+import { ignoreInGit } from '../../../member/src/server/boot/ignore-data.ts'
 import { openCluster } from '../../../member/src/sdk/index.ts'
 import { settingsOf } from '../sdk/embed/support/embedded.ts'
 

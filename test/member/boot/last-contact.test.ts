@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { LastContact } from '../../../member/src/boot/last-contact.ts'
+import { LastContact } from '../../../member/src/server/boot/last-contact.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 test('the age counts from the last write of the log, and later from the last leader', async () => {

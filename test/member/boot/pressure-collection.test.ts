@@ -1,7 +1,7 @@
 // Tests when garbage is collected ahead of V8's own schedule. Sizes are in MiB.
 
 import { expect, test } from 'vitest'
-import { collectUnderPressure } from '../../../member/src/boot/pressure-collection.ts'
+import { collectUnderPressure } from '../../../member/src/server/boot/pressure-collection.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const MIB = 1024 * 1024

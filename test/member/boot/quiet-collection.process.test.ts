@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { collectWhenQuiet } from '../../../member/src/boot/quiet-collection.ts'
+import { collectWhenQuiet } from '../../../member/src/server/boot/quiet-collection.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const MB = 1024 * 1024
@@ -65,7 +65,7 @@ test('a heap that has hardly grown since is left alone; one that has is collecte
 
 test('a process that grew by 80 MB of garbage gives most of it back to the system', () => {
   const module = fileURLToPath(
-    new URL('../../../member/src/boot/quiet-collection.ts', import.meta.url),
+    new URL('../../../member/src/server/boot/quiet-collection.ts', import.meta.url),
   )
   const program = `
     import { systemHeap } from ${JSON.stringify(module)}

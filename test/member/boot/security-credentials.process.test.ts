@@ -6,19 +6,19 @@ import { type ConnectionOptions, connect } from 'node:tls'
 import { expect, test } from 'vitest'
 import { memberIdOf } from '../../../lib/contracts/identity.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { FEATURE_LEVEL } from '../../../member/src/apply/request.ts'
+import { FEATURE_LEVEL } from '../../../member/src/store/apply/request.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { ENDPOINTS } from '../rest/users-support.ts'
-import { FRAME_TYPE, frameOf, packFrames } from '../../../member/src/transport/frame.ts'
+import { FRAME_TYPE, frameOf, packFrames } from '../../../member/src/store/transport/frame.ts'
 import {
   helloFields,
   PEER_PATH,
   SNAPSHOT_PATH,
   UPGRADE_TOKEN,
-} from '../../../member/src/transport/handshake.ts'
-import { PEER_PROTOCOL_VERSION } from '../../../member/src/transport/options.ts'
-import { CLUSTER_PATH, MEMBER_PATH } from '../../../member/src/transport/bootstrap-query.ts'
+} from '../../../member/src/store/transport/handshake.ts'
+import { PEER_PROTOCOL_VERSION } from '../../../member/src/store/transport/options.ts'
+import { CLUSTER_PATH, MEMBER_PATH } from '../../../member/src/store/transport/bootstrap-query.ts'
 import { encodeNodeMessage, encodePeerMessage } from '../../../member/src/wire/raft-codec.ts'
 import { testCa, leaf } from '../../support/certificates.ts'
 import { ca, certificateFlags, client, get, own, startMember } from '../../support/secure-member.ts'

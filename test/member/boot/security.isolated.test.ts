@@ -12,7 +12,7 @@ import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
-import { openSecurity } from '../../../member/src/boot/security.ts'
+import { openSecurity } from '../../../member/src/server/boot/security.ts'
 import { testCa, leaf, VALID } from '../../support/certificates.ts'
 import { listenOnLoopback } from '../listener/support.ts'
 

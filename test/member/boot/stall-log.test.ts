@@ -1,7 +1,7 @@
 // What a member logs after its event loop has stalled.
 
 import { expect, test, vi } from 'vitest'
-import { stallCheck } from '../../../member/src/boot/stall-log.ts'
+import { stallCheck } from '../../../member/src/server/boot/stall-log.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 test('a stall is logged once, with the CPU time and major page faults of that time alone', () => {

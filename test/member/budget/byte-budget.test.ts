@@ -2,8 +2,8 @@
 
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
-import { ByteBudget, POLL_MS } from '../../../member/src/budget/byte-budget.ts'
-import { PinnedRows } from '../../../member/src/etcd-api/pinned-rows.ts'
+import { ByteBudget, POLL_MS } from '../../../member/src/net/budget/byte-budget.ts'
+import { PinnedRows } from '../../../member/src/server/etcd-api/pinned-rows.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const MIB = 2 ** 20

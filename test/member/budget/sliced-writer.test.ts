@@ -4,16 +4,16 @@
 import { PassThrough, Writable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
 import {
   SLICE_BYTES,
   SlicedWriter,
   slicesOfTexts,
-} from '../../../member/src/budget/sliced-writer.ts'
-import { fromJson, toJson } from '../../../member/src/client-url/json-messages.ts'
-import { resultLine } from '../../../member/src/client-url/json-pieces.ts'
-import { routeOf } from '../../../member/src/client-url/json-routes.ts'
-import { entryJson } from '../../../member/src/rest/key-json.ts'
+} from '../../../member/src/net/budget/sliced-writer.ts'
+import { fromJson, toJson } from '../../../member/src/server/client-url/json-messages.ts'
+import { resultLine } from '../../../member/src/server/client-url/json-pieces.ts'
+import { routeOf } from '../../../member/src/server/client-url/json-routes.ts'
+import { entryJson } from '../../../member/src/server/rest/key-json.ts'
 
 test('a stream is given one slice at a time, in order, and the rest is charged', async () => {
   const [stream, budget] = [new PassThrough(), new ByteBudget()]

@@ -4,8 +4,8 @@
 
 import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
-import { COMMAND_TABLE } from '../../../member/src/cli/commands.ts'
-import { completionScript } from '../../../member/src/cli/completion.ts'
+import { COMMAND_TABLE } from '../../../member/src/tools/cli/commands.ts'
+import { completionScript } from '../../../member/src/tools/cli/completion.ts'
 import { hasPrograms } from '../../support/tools.ts'
 import { run } from './support.ts'
 

@@ -7,11 +7,19 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../member/src/cli/dev/members.ts'
-import { findObstacle, type PlannedMember, planMembers } from '../../../member/src/cli/dev/plan.ts'
-import { findLeadership, type MemberView, renderViews } from '../../../member/src/cli/dev/view.ts'
-import { parseLogLine, renderLogLine } from '../../../member/src/cli/output/log-line.ts'
-import { renderTable } from '../../../member/src/cli/output/table.ts'
+import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../member/src/tools/cli/dev/members.ts'
+import {
+  findObstacle,
+  type PlannedMember,
+  planMembers,
+} from '../../../member/src/tools/cli/dev/plan.ts'
+import {
+  findLeadership,
+  type MemberView,
+  renderViews,
+} from '../../../member/src/tools/cli/dev/view.ts'
+import { parseLogLine, renderLogLine } from '../../../member/src/tools/cli/output/log-line.ts'
+import { renderTable } from '../../../member/src/tools/cli/output/table.ts'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
 

@@ -1,7 +1,7 @@
 // Tests how `raftbase dev` stops programs that do not react to SIGTERM.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { DevMembers } from '../../../member/src/cli/dev/members.ts'
+import { DevMembers } from '../../../member/src/tools/cli/dev/members.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 function shell(name: string, argv: readonly string[] | undefined, script: string) {

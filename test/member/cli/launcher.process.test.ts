@@ -5,7 +5,7 @@ import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { NODE_FLAGS, supportedNodeFlags } from '../../../member/src/cli/dev/members.ts'
+import { NODE_FLAGS, supportedNodeFlags } from '../../../member/src/tools/cli/dev/members.ts'
 import { LAUNCHER } from './support.ts'
 
 const REPORT = `process.on('exit', () => console.error(JSON.stringify({

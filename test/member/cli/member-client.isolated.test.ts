@@ -4,7 +4,7 @@
 import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { MemberClient } from '../../../member/src/rest-client/member-client.ts'
+import { MemberClient } from '../../../member/src/client/rest-client/member-client.ts'
 import { fakeMember } from './support.ts'
 
 // The client's timers are frozen, while connections keep working.

@@ -1,8 +1,8 @@
 // Checks the decisions of `raftbase recover` in states that real processes pass through too quickly.
 
 import { expect, test } from 'vitest'
-import { planRecovery } from '../../../member/src/cli/discovery/recover.ts'
-import type { Contact } from '../../../member/src/discovery/report.ts'
+import { planRecovery } from '../../../member/src/tools/cli/discovery/recover.ts'
+import type { Contact } from '../../../member/src/server/discovery/report.ts'
 
 /** Returns one of five voters. Without a position, it is still reading its data. */
 function voter(id: string, position?: { term: number; index: number }): object {

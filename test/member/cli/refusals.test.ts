@@ -2,8 +2,11 @@
 // remedy in the user's terms.
 
 import { describe, expect, test } from 'vitest'
-import { describeRefusal, type KnownNodes } from '../../../member/src/rest-client/refusals.ts'
-import { kindOf } from '../../../member/src/backup/snapshot-kind.ts'
+import {
+  describeRefusal,
+  type KnownNodes,
+} from '../../../member/src/client/rest-client/refusals.ts'
+import { kindOf } from '../../../member/src/tools/backup/snapshot-kind.ts'
 
 const NODES: KnownNodes = [
   { id: 'a'.repeat(16), name: 'n1', status: 'follower' },

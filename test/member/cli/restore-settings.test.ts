@@ -4,8 +4,8 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
-import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
-import { readMetadata, RESTORED_FILE } from '../../../member/src/wal/metadata.ts'
+import { DiskFileSystem } from '../../../member/src/store/wal/disk.ts'
+import { readMetadata, RESTORED_FILE } from '../../../member/src/store/wal/metadata.ts'
 import { sample, temporaryFolder } from '../backup/support.ts'
 import { command } from './support.ts'
 

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 
 const PRINTED = 1_000_000
 const PROGRAM = `
-  import { withStandardOutput } from '${new URL('../../../member/src/cli/output/standard-output.ts', import.meta.url).href}'
+  import { withStandardOutput } from '${new URL('../../../member/src/tools/cli/output/standard-output.ts', import.meta.url).href}'
   const print = async () => { process.stdout.write('x'.repeat(${PRINTED})); return 0 }
   process.exit(await withStandardOutput(print))`
 

@@ -7,13 +7,18 @@ import { connect, type IncomingHttpHeaders } from 'node:http2'
 import { type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createClientServer } from '../../../member/src/client-url/client-listener.ts'
-import { Pages } from '../../../member/src/client-url/pages.ts'
-import type { Accept, ServePlain, Call, CallHandler } from '../../../member/src/grpc/connection.ts'
-import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
-import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
-import { OK } from '../../../member/src/grpc/status.ts'
+import { createClientServer } from '../../../member/src/server/client-url/client-listener.ts'
+import { Pages } from '../../../member/src/server/client-url/pages.ts'
+import type {
+  Accept,
+  ServePlain,
+  Call,
+  CallHandler,
+} from '../../../member/src/net/grpc/connection.ts'
+import { NodeConnection } from '../../../member/src/net/grpc/node-http2.ts'
+import { OwnConnection } from '../../../member/src/net/grpc/own-http2.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
+import { OK } from '../../../member/src/net/grpc/status.ts'
 import { encodeRangeResponse, newRangeResponse } from '../../../member/src/wire/kv.gen.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { RawClient, send } from '../rest/support.ts'

@@ -2,10 +2,10 @@
 
 import { PassThrough, Writable } from 'node:stream'
 import { expect, test } from 'vitest'
-import { serveJson } from '../../../member/src/client-url/json-call.ts'
-import { fromJson, toJson } from '../../../member/src/client-url/json-messages.ts'
-import { routeOf } from '../../../member/src/client-url/json-routes.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
+import { serveJson } from '../../../member/src/server/client-url/json-call.ts'
+import { fromJson, toJson } from '../../../member/src/server/client-url/json-messages.ts'
+import { routeOf } from '../../../member/src/server/client-url/json-routes.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
 
 test('the handler is notified each time a slow reader catches up', () => {
   const [body, response] = [new PassThrough(), new PassThrough()]

@@ -2,12 +2,12 @@
 
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
-import { serveEndpoint } from '../../../member/src/client-url/endpoints.ts'
-import { serveJson } from '../../../member/src/client-url/json-call.ts'
-import { routeOf } from '../../../member/src/client-url/json-routes.ts'
-import type { Call } from '../../../member/src/grpc/connection.ts'
-import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
+import { serveEndpoint } from '../../../member/src/server/client-url/endpoints.ts'
+import { serveJson } from '../../../member/src/server/client-url/json-call.ts'
+import { routeOf } from '../../../member/src/server/client-url/json-routes.ts'
+import type { Call } from '../../../member/src/net/grpc/connection.ts'
+import { NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
 function begin(path: string) {

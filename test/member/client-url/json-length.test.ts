@@ -7,10 +7,10 @@ import {
   respondWithError,
   type Exchange,
   serveJson,
-} from '../../../member/src/client-url/json-call.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
-import { routeOf } from '../../../member/src/client-url/json-routes.ts'
-import { status } from '../../../member/src/grpc/status.ts'
+} from '../../../member/src/server/client-url/json-call.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
+import { routeOf } from '../../../member/src/server/client-url/json-routes.ts'
+import { status } from '../../../member/src/net/grpc/status.ts'
 
 const TEXT = 'é'
 

@@ -3,8 +3,8 @@
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { fromJson, toJson } from '../../../member/src/client-url/json-messages.ts'
-import { JsonStream } from '../../../member/src/client-url/json-stream.ts'
+import { fromJson, toJson } from '../../../member/src/server/client-url/json-messages.ts'
+import { JsonStream } from '../../../member/src/server/client-url/json-stream.ts'
 import { MESSAGES } from '../../../member/src/wire/json-schema.gen.ts'
 import {
   decodePutRequest,

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
 import type { Channel, Reply } from '../../../member/src/client/channel.ts'
 import { RANGE, TXN } from '../../../member/src/client/methods.ts'
-import { status } from '../../../member/src/grpc/status.ts'
+import { status } from '../../../member/src/net/grpc/status.ts'
 import { newRangeRequest, newTxnRequest } from '../../../member/src/wire/kv.gen.ts'
 
 test.each([

@@ -3,8 +3,8 @@
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { errorOf } from '../../../member/src/client/failures.ts'
-import { failureStatus, refusalStatus } from '../../../member/src/etcd-api/error-map.ts'
-import type { Status } from '../../../member/src/grpc/status.ts'
+import { failureStatus, refusalStatus } from '../../../member/src/server/etcd-api/error-map.ts'
+import type { Status } from '../../../member/src/net/grpc/status.ts'
 
 const failed = (code: 'NO_LEADER' | 'TIMEOUT' | 'OUTCOME_UNKNOWN' | 'OVERLOADED'): Status =>
   failureStatus(new RaftbaseError(code, 'x'))!

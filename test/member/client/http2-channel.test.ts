@@ -15,7 +15,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Reply, SendOptions } from '../../../member/src/client/channel.ts'
 import { errorOf, isRetryable } from '../../../member/src/client/failures.ts'
 import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
-import type { Status } from '../../../member/src/grpc/status.ts'
+import type { Status } from '../../../member/src/net/grpc/status.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

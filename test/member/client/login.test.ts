@@ -6,7 +6,7 @@ import type { Channel, Reply } from '../../../member/src/client/channel.ts'
 import { connect } from '../../../member/src/sdk/connect.ts'
 import { withLogin } from '../../../member/src/client/login.ts'
 import { LEASE_KEEP_ALIVE, PUT } from '../../../member/src/client/methods.ts'
-import { OK, status } from '../../../member/src/grpc/status.ts'
+import { OK, status } from '../../../member/src/net/grpc/status.ts'
 import { encodeAuthenticateResponse } from '../../../member/src/wire/auth.gen.ts'
 import { newPutRequest } from '../../../member/src/wire/kv.gen.ts'
 

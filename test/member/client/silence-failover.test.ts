@@ -9,7 +9,7 @@ import type { Reply, SendOptions } from '../../../member/src/client/channel.ts'
 import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
 import { MEMBER_LIST } from '../../../member/src/client/methods.ts'
 import { TICK_MS, Watchdog } from '../../../member/src/client/watchdog.ts'
-import type { Status } from '../../../member/src/grpc/status.ts'
+import type { Status } from '../../../member/src/net/grpc/status.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

@@ -2,12 +2,12 @@
 // passes only when a test says.
 
 import { expect, test } from 'vitest'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
 import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
 import type { Channel, Listener } from '../../../member/src/client/channel.ts'
 import type { WatchOptions } from '../../../member/src/sdk/changes.ts'
 import { Cluster } from '../../../member/src/sdk/cluster.ts'
-import { OK } from '../../../member/src/grpc/status.ts'
+import { OK } from '../../../member/src/net/grpc/status.ts'
 import { encodeWatchResponse, newWatchResponse } from '../../../member/src/wire/watch.gen.ts'
 import { ApplyingMember } from '../etcd-api/applying-member.ts'
 import { LOST, outcomeOf, pass } from '../sdk/program.ts'

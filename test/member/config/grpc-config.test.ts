@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { describeProblem } from '../../../lib/config/config.ts'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
-import { listening } from '../../../member/src/boot/listening.ts'
+import { listening } from '../../../member/src/server/boot/listening.ts'
 
 function problemsOf(flags: string): string[] {
   const loaded = loadMemberConfig({

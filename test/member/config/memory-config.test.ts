@@ -1,7 +1,7 @@
 // Tests the defaults that depend on the memory limit.
 
 import { expect, test } from 'vitest'
-import { memoryCheck } from '../../../member/src/boot/memory-log.ts'
+import { memoryCheck } from '../../../member/src/server/boot/memory-log.ts'
 import { loadMemberConfig, type MemberConfig } from '../../../member/src/config/config.ts'
 import { cgroupLimitBytes } from '../../../member/src/config/memory-limit.ts'
 

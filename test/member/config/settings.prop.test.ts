@@ -17,11 +17,14 @@ import {
 import { MEMBER_SETTINGS } from '../../../member/src/config/settings.ts'
 import { configOf } from '../../../member/src/sdk/embed/member-settings.ts'
 import { camelCase } from '../../../member/src/sdk/embed/setting-names.ts'
-import { readCommandLine, withEnvironment } from '../../../member/src/etcd-command/command-line.ts'
-import { readConfigFile } from '../../../member/src/etcd-command/config-file.ts'
-import { configure } from '../../../member/src/etcd-command/configure.ts'
-import { FLAGS } from '../../../member/src/etcd-command/flags.ts'
-import type { Findings, Given } from '../../../member/src/etcd-command/given.ts'
+import {
+  readCommandLine,
+  withEnvironment,
+} from '../../../member/src/tools/etcd-command/command-line.ts'
+import { readConfigFile } from '../../../member/src/tools/etcd-command/config-file.ts'
+import { configure } from '../../../member/src/tools/etcd-command/configure.ts'
+import { FLAGS } from '../../../member/src/tools/etcd-command/flags.ts'
+import type { Findings, Given } from '../../../member/src/tools/etcd-command/given.ts'
 
 const SEED = 1
 const DRAWS = process.env['RAFTBASE_TEST_TIER'] === 'nightly' ? 40 : 2

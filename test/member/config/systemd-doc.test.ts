@@ -3,7 +3,7 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../member/src/cli/dev/members.ts'
+import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../member/src/tools/cli/dev/members.ts'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
 
 const ROOT = new URL('../../../', import.meta.url)

@@ -1,8 +1,8 @@
 // The warning of two clusters tells a person to move data away, so old reports must not cause it.
 
 import { expect, test } from 'vitest'
-import { problemsOf } from '../../../member/src/discovery/problems.ts'
-import type { Contact, Report } from '../../../member/src/discovery/report.ts'
+import { problemsOf } from '../../../member/src/server/discovery/problems.ts'
+import type { Contact, Report } from '../../../member/src/server/discovery/report.ts'
 
 const client = (id: string, cluster: string, predecessors: readonly string[] = []) =>
   ({ id, version: 1, name: id, program: id, phase: 'running', cluster, predecessors }) as Report

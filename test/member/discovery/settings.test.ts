@@ -2,8 +2,8 @@
 
 import { X509Certificate } from 'node:crypto'
 import { afterEach, expect, test, vi } from 'vitest'
-import { credentialsFrom } from '../../../member/src/discovery/secret.ts'
-import { isKept } from '../../../member/src/discovery/volume.ts'
+import { credentialsFrom } from '../../../member/src/server/discovery/secret.ts'
+import { isKept } from '../../../member/src/server/discovery/volume.ts'
 import { readDiscovery } from '../../../member/src/sdk/discovery/options.ts'
 import { openCluster } from '../../../member/src/sdk/index.ts'
 

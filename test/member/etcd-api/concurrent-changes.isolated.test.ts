@@ -3,7 +3,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test, vi } from 'vitest'
-import type { RequestBody } from '../../../member/src/apply/request.ts'
+import type { RequestBody } from '../../../member/src/store/apply/request.ts'
 import * as auth from '../../../member/src/wire/auth.gen.ts'
 import * as election from '../../../member/src/wire/election.gen.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'

@@ -2,12 +2,12 @@
 // before the call ends.
 
 import { expect, test } from 'vitest'
-import type { Call } from '../../../member/src/grpc/connection.ts'
-import { keepAlive } from '../../../member/src/etcd-api/services/keep-alive.ts'
-import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
-import { OK } from '../../../member/src/grpc/status.ts'
-import { Store } from '../../../member/src/mvcc/store.ts'
-import type { WaitingLease } from '../../../member/src/node/requests/leases.ts'
+import type { Call } from '../../../member/src/net/grpc/connection.ts'
+import { keepAlive } from '../../../member/src/server/etcd-api/services/keep-alive.ts'
+import { PREFIX_BYTES } from '../../../member/src/net/grpc/message-reader.ts'
+import { OK } from '../../../member/src/net/grpc/status.ts'
+import { Store } from '../../../member/src/store/mvcc/store.ts'
+import type { WaitingLease } from '../../../member/src/store/node/requests/leases.ts'
 import {
   decodeLeaseKeepAliveResponse,
   encodeLeaseKeepAliveRequest,

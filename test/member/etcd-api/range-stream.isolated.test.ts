@@ -4,11 +4,11 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Call } from '../../../member/src/grpc/connection.ts'
-import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
-import { rangeStream } from '../../../member/src/etcd-api/services/range-stream.ts'
-import { OK, type Status } from '../../../member/src/grpc/status.ts'
-import { Store } from '../../../member/src/mvcc/store.ts'
+import type { Call } from '../../../member/src/net/grpc/connection.ts'
+import { PREFIX_BYTES } from '../../../member/src/net/grpc/message-reader.ts'
+import { rangeStream } from '../../../member/src/server/etcd-api/services/range-stream.ts'
+import { OK, type Status } from '../../../member/src/net/grpc/status.ts'
+import { Store } from '../../../member/src/store/mvcc/store.ts'
 import {
   decodeRangeStreamResponse,
   encodeRangeRequest,

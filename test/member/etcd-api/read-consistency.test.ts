@@ -2,11 +2,11 @@
 // 2).
 
 import { expect, test } from 'vitest'
-import type { Call } from '../../../member/src/grpc/connection.ts'
-import { range, txn } from '../../../member/src/etcd-api/services/kv.ts'
-import type { Method } from '../../../member/src/etcd-api/service-context.ts'
-import { Store } from '../../../member/src/mvcc/store.ts'
-import type { WaitingRead } from '../../../member/src/node/requests/reads.ts'
+import type { Call } from '../../../member/src/net/grpc/connection.ts'
+import { range, txn } from '../../../member/src/server/etcd-api/services/kv.ts'
+import type { Method } from '../../../member/src/server/etcd-api/service-context.ts'
+import { Store } from '../../../member/src/store/mvcc/store.ts'
+import type { WaitingRead } from '../../../member/src/store/node/requests/reads.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'
 import { get } from '../../etcd-api/support/operations.ts'
 import { loneMember } from './lone-member.ts'

@@ -3,14 +3,14 @@
 
 import { expect, test } from 'vitest'
 import { GRPC_SETTINGS } from '../../support/grpc-settings.ts'
-import { GrpcServer } from '../../../member/src/etcd-api/server.ts'
-import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
-import type { Admission } from '../../../member/src/node/requests/admission.ts'
+import { GrpcServer } from '../../../member/src/server/etcd-api/server.ts'
+import { PREFIX_BYTES } from '../../../member/src/net/grpc/message-reader.ts'
+import type { Admission } from '../../../member/src/store/node/requests/admission.ts'
 import * as election from '../../../member/src/wire/election.gen.ts'
 import * as lease from '../../../member/src/wire/lease.gen.ts'
 import { encodeLockRequest } from '../../../member/src/wire/lock.gen.ts'
 import { encodeWatchRequest, newWatchCreateRequest } from '../../../member/src/wire/watch.gen.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
 import { ELECTION_MS, type Host, MemberCluster } from '../../support/member-cluster.ts'
 
 const ID = 1n

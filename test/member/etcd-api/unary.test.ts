@@ -3,13 +3,17 @@
 import { expect, test } from 'vitest'
 import { GRPC_SETTINGS } from '../../support/grpc-settings.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Call } from '../../../member/src/grpc/connection.ts'
-import { Services } from '../../../member/src/etcd-api/service-context.ts'
-import { OK, type Status } from '../../../member/src/grpc/status.ts'
-import { unary, type UnaryCall, type UnaryMethod } from '../../../member/src/etcd-api/unary.ts'
-import { Admission } from '../../../member/src/node/requests/admission.ts'
-import type { ServingMember } from '../../../member/src/node/facade.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
+import type { Call } from '../../../member/src/net/grpc/connection.ts'
+import { Services } from '../../../member/src/server/etcd-api/service-context.ts'
+import { OK, type Status } from '../../../member/src/net/grpc/status.ts'
+import {
+  unary,
+  type UnaryCall,
+  type UnaryMethod,
+} from '../../../member/src/server/etcd-api/unary.ts'
+import { Admission } from '../../../member/src/store/node/requests/admission.ts'
+import type { ServingMember } from '../../../member/src/store/node/facade.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { openAccess } from '../../support/open-access.ts'
 

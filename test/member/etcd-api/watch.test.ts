@@ -2,11 +2,11 @@
 // requests nothing before it.
 
 import { expect, test } from 'vitest'
-import type { Call } from '../../../member/src/grpc/connection.ts'
-import { PREFIX_BYTES } from '../../../member/src/grpc/message-reader.ts'
-import type { Status } from '../../../member/src/grpc/status.ts'
-import { watch } from '../../../member/src/etcd-api/services/watch.ts'
-import { Store } from '../../../member/src/mvcc/store.ts'
+import type { Call } from '../../../member/src/net/grpc/connection.ts'
+import { PREFIX_BYTES } from '../../../member/src/net/grpc/message-reader.ts'
+import type { Status } from '../../../member/src/net/grpc/status.ts'
+import { watch } from '../../../member/src/server/etcd-api/services/watch.ts'
+import { Store } from '../../../member/src/store/mvcc/store.ts'
 import {
   decodeWatchResponse,
   encodeWatchRequest,

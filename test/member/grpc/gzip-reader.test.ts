@@ -3,10 +3,10 @@
 import { gzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { systemTimers } from '../../../lib/clock.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
-import { GzipReader, GzipScheduler } from '../../../member/src/grpc/gzip-reader.ts'
-import { prefixed } from '../../../member/src/grpc/on-the-wire.ts'
-import type { Status } from '../../../member/src/grpc/status.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
+import { GzipReader, GzipScheduler } from '../../../member/src/net/grpc/gzip-reader.ts'
+import { prefixed } from '../../../member/src/net/grpc/on-the-wire.ts'
+import type { Status } from '../../../member/src/net/grpc/status.ts'
 
 const MIB = 1024 * 1024
 const LARGE = prefixed(Buffer.concat([Buffer.alloc(5), gzipSync(Buffer.alloc(MIB))])).fill(1, 0, 1)

@@ -5,8 +5,8 @@ import assert from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { MessageReader } from '../../../member/src/grpc/message-reader.ts'
-import { prefixed } from '../../../member/src/grpc/on-the-wire.ts'
+import { MessageReader } from '../../../member/src/net/grpc/message-reader.ts'
+import { prefixed } from '../../../member/src/net/grpc/on-the-wire.ts'
 
 const BYTES_MAX = 100_000
 

@@ -1,12 +1,12 @@
 // A message whose later part looks like a message of its own is still one message, on both kinds of HTTP/2.
 
 import { expect, test } from 'vitest'
-import type { Accept } from '../../../member/src/grpc/connection.ts'
-import { NodeConnection } from '../../../member/src/grpc/node-http2.ts'
-import { prefixed } from '../../../member/src/grpc/on-the-wire.ts'
-import { OwnConnection } from '../../../member/src/grpc/own-http2.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
-import { encodeLiterals } from '../../../member/src/http2/hpack.ts'
+import type { Accept } from '../../../member/src/net/grpc/connection.ts'
+import { NodeConnection } from '../../../member/src/net/grpc/node-http2.ts'
+import { prefixed } from '../../../member/src/net/grpc/on-the-wire.ts'
+import { OwnConnection } from '../../../member/src/net/grpc/own-http2.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
+import { encodeLiterals } from '../../../member/src/net/http2/hpack.ts'
 import {
   DATA,
   END_HEADERS,

@@ -6,10 +6,10 @@ import { type ClientHttp2Session, type ClientSessionOptions, connect, constants 
 import { type AddressInfo, connect as dial, createServer } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { ServerConnection } from '../../../member/src/http2/connection.ts'
-import type { Http2Limits } from '../../../member/src/http2/failure.ts'
-import { type Field, encodeLiterals } from '../../../member/src/http2/hpack.ts'
-import type { Http2Stream, StreamUser } from '../../../member/src/http2/stream.ts'
+import { ServerConnection } from '../../../member/src/net/http2/connection.ts'
+import type { Http2Limits } from '../../../member/src/net/http2/failure.ts'
+import { type Field, encodeLiterals } from '../../../member/src/net/http2/hpack.ts'
+import type { Http2Stream, StreamUser } from '../../../member/src/net/http2/stream.ts'
 import { oddHttp2 } from '../../support/odd-http2.ts'
 
 const LIMITS: Http2Limits = {

@@ -4,7 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { encodeLiterals } from '../../../member/src/http2/hpack.ts'
+import { encodeLiterals } from '../../../member/src/net/http2/hpack.ts'
 import {
   ACK,
   DATA,

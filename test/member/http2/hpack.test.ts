@@ -10,7 +10,7 @@ import {
   FIRST_DYNAMIC_INDEX,
   STATUS_200,
   Unpackable,
-} from '../../../member/src/http2/hpack.ts'
+} from '../../../member/src/net/http2/hpack.ts'
 
 const LIST_BYTES_MAX = 10_000
 

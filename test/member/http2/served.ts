@@ -2,10 +2,10 @@
 // callbacks.
 
 import { Buffer } from 'node:buffer'
-import { ServerConnection } from '../../../member/src/http2/connection.ts'
-import type { Http2Limits } from '../../../member/src/http2/failure.ts'
-import { type Field, encodeLiterals } from '../../../member/src/http2/hpack.ts'
-import type { Http2Stream } from '../../../member/src/http2/stream.ts'
+import { ServerConnection } from '../../../member/src/net/http2/connection.ts'
+import type { Http2Limits } from '../../../member/src/net/http2/failure.ts'
+import { type Field, encodeLiterals } from '../../../member/src/net/http2/hpack.ts'
+import type { Http2Stream } from '../../../member/src/net/http2/stream.ts'
 import {
   DATA,
   END_HEADERS,

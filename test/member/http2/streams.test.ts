@@ -4,8 +4,8 @@
 import { Buffer } from 'node:buffer'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import type { ServerConnection } from '../../../member/src/http2/connection.ts'
-import { type Field, HeaderReader, encodeLiterals } from '../../../member/src/http2/hpack.ts'
+import type { ServerConnection } from '../../../member/src/net/http2/connection.ts'
+import { type Field, HeaderReader, encodeLiterals } from '../../../member/src/net/http2/hpack.ts'
 import {
   ACK,
   CONTINUATION,

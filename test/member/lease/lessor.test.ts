@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { Lessor } from '../../../member/src/lease/lessor.ts'
+import { Lessor } from '../../../member/src/store/lease/lessor.ts'
 
 const LOOK_MS = 500
 

@@ -6,9 +6,9 @@ import { connect, Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { systemClock } from '../../../lib/clock.ts'
 import { Registry } from '../../../lib/telemetry/metrics.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
-import { ConnectionLimit } from '../../../member/src/listener/connection-limit.ts'
-import { ConnectionMemory } from '../../../member/src/listener/connection-memory.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
+import { ConnectionLimit } from '../../../member/src/net/listener/connection-limit.ts'
+import { ConnectionMemory } from '../../../member/src/net/listener/connection-memory.ts'
 import { listenOnLoopback } from './support.ts'
 
 test('a shrinking capacity closes the connections that hold most, and then the newest', () => {

@@ -5,7 +5,7 @@ import { Agent, createServer, get, type IncomingMessage, type RequestListener } 
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
-import { HttpDrain } from '../../../member/src/listener/http-drain.ts'
+import { HttpDrain } from '../../../member/src/net/listener/http-drain.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

@@ -1,7 +1,7 @@
 // Tests the warning about ports that allow unauthenticated writes, and the flags that it suggests.
 
 import { expect, test } from 'vitest'
-import { warnOfOpenWrites } from '../../../member/src/boot/open-writes.ts'
+import { warnOfOpenWrites } from '../../../member/src/server/boot/open-writes.ts'
 import { configOf } from './support.ts'
 
 function recommended(flags: string, { hasUsers = false } = {}): string[] {

@@ -4,11 +4,14 @@ import { X509Certificate } from 'node:crypto'
 import { onTestFinished } from 'vitest'
 import { systemClock, systemTimers } from '../../../lib/clock.ts'
 import type { TlsMaterial } from '../../../lib/tls/material.ts'
-import { listening } from '../../../member/src/boot/listening.ts'
+import { listening } from '../../../member/src/server/boot/listening.ts'
 import type { HostPort } from '../../../member/src/config/address.ts'
 import { loadMemberConfig, type MemberConfig } from '../../../member/src/config/config.ts'
-import type { Service } from '../../../member/src/listener/listener.ts'
-import { SecureServer, type SecureServerOptions } from '../../../member/src/tls/secure-server.ts'
+import type { Service } from '../../../member/src/net/listener/listener.ts'
+import {
+  SecureServer,
+  type SecureServerOptions,
+} from '../../../member/src/net/tls/secure-server.ts'
 import { testCa, leaf } from '../../support/certificates.ts'
 
 export const ca = testCa()

@@ -2,8 +2,8 @@
 
 import { createSecretKey } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
-import { Jwt } from '../../../member/src/login/jwt.ts'
-import { BcryptPasswords } from '../../../member/src/login/passwords.ts'
+import { Jwt } from '../../../member/src/server/login/jwt.ts'
+import { BcryptPasswords } from '../../../member/src/server/login/passwords.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const TIMEOUT_MS = 20_000

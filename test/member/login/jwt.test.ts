@@ -8,8 +8,8 @@ import { afterAll, expect, test } from 'vitest'
 import { describeProblem } from '../../../lib/config/config.ts'
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
-import { Jwt } from '../../../member/src/login/jwt.ts'
-import { readJwtKey } from '../../../member/src/login/jwt-key.ts'
+import { Jwt } from '../../../member/src/server/login/jwt.ts'
+import { readJwtKey } from '../../../member/src/server/login/jwt-key.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'raftbase-jwt-'))
 afterAll(() => rmSync(folder, { recursive: true }))

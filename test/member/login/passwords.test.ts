@@ -6,7 +6,7 @@ import {
   BcryptPasswords,
   THREAD_TIMEOUT_MS,
   WAITING_MAX,
-} from '../../../member/src/login/passwords.ts'
+} from '../../../member/src/server/login/passwords.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const TIMEOUT_MS = 2 * THREAD_TIMEOUT_MS

@@ -3,8 +3,8 @@
 
 import { expect, test } from 'vitest'
 import { Registry } from '../../../lib/telemetry/metrics.ts'
-import { NodeMetrics } from '../../../member/src/metrics/member-metrics.ts'
-import type { NodeStatus } from '../../../member/src/node/types.ts'
+import { NodeMetrics } from '../../../member/src/server/metrics/member-metrics.ts'
+import type { NodeStatus } from '../../../member/src/store/node/types.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 
 const USAGE = { keyCount: 15, usedBytes: 16, limitBytes: 17, evictedCount: 18 }

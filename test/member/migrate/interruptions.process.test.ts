@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { type Progress, TakenOver } from '../../../member/src/migrate/migration.ts'
+import { type Progress, TakenOver } from '../../../member/src/tools/migrate/migration.ts'
 import { text } from '../../etcd-api/support/etcd-client.ts'
 import {
   at,

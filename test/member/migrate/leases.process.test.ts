@@ -1,8 +1,8 @@
 // The leases of the target during a switch.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { KeptLeases } from '../../../member/src/migrate/leases.ts'
-import { Side } from '../../../member/src/migrate/side.ts'
+import { KeptLeases } from '../../../member/src/tools/migrate/leases.ts'
+import { Side } from '../../../member/src/tools/migrate/side.ts'
 import { eventually } from '../../support/eventually.ts'
 import { PATIENTLY, startServer, TEST_MS } from './support.ts'
 

@@ -8,7 +8,7 @@ import {
   type MigrationOptions,
   migrate,
   type Progress,
-} from '../../../member/src/migrate/migration.ts'
+} from '../../../member/src/tools/migrate/migration.ts'
 import type { KeyValue } from '../../../member/src/wire/mvcc.gen.ts'
 import { bytes, EtcdClient, refusalOf, text } from '../../etcd-api/support/etcd-client.ts'
 import { ETCD, EtcdCluster } from '../../etcd-api/support/etcd-cluster.ts'

@@ -4,8 +4,8 @@
 
 import { expect, test } from 'vitest'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
-import { StoreRestorer } from '../../../member/src/mvcc/restore.ts'
-import { Store, type StoreSnapshot } from '../../../member/src/mvcc/store.ts'
+import { StoreRestorer } from '../../../member/src/store/mvcc/restore.ts'
+import { Store, type StoreSnapshot } from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, FROM, reasonOf, rows } from './support.ts'
 
 const ALL = { key: FROM, rangeEnd: FROM }

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { Store } from '../../../member/src/mvcc/store.ts'
+import { Store } from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, copyOf, FROM, put, reasonOf, rows, text } from './support.ts'
 
 const ALL = { key: FROM, rangeEnd: FROM }

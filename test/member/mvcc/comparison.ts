@@ -4,7 +4,7 @@
 
 import { strict as assert } from 'node:assert'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { Store, type TxnOpResult, validateTxn } from '../../../member/src/mvcc/store.ts'
+import { Store, type TxnOpResult, validateTxn } from '../../../member/src/store/mvcc/store.ts'
 import { Model, type ModelResponse } from './model.ts'
 import { accepted, copyOf, edgeKeys, FROM, reasonOf, RequestSource, rows } from './support.ts'
 

@@ -7,7 +7,7 @@ import {
   Store,
   type TxnOp,
   type TxnRequest,
-} from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, FROM, put, rows, text } from './support.ts'
 
 const ALL = { key: FROM, rangeEnd: FROM }

@@ -2,7 +2,7 @@
 // steps.
 
 import { expect, test } from 'vitest'
-import { type HashResult, type Refusal, Store } from '../../../member/src/mvcc/store.ts'
+import { type HashResult, type Refusal, Store } from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, put } from './support.ts'
 
 const CHANGES = 400

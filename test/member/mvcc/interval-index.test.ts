@@ -2,7 +2,7 @@
 // may each have 100,000.
 
 import { expect, test } from 'vitest'
-import { IntervalIndex } from '../../../member/src/mvcc/interval-index.ts'
+import { IntervalIndex } from '../../../member/src/store/mvcc/interval-index.ts'
 import { bytes } from './support.ts'
 
 const WATCHERS = 200_000

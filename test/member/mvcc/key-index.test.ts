@@ -3,9 +3,9 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { LEAF_ENTRIES_MAX } from '../../../member/src/mvcc/leaf-pool.ts'
-import { State } from '../../../member/src/mvcc/state.ts'
-import { Store } from '../../../member/src/mvcc/store.ts'
+import { LEAF_ENTRIES_MAX } from '../../../member/src/store/mvcc/leaf-pool.ts'
+import { State } from '../../../member/src/store/mvcc/state.ts'
+import { Store } from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, NO_BYTES, put, text } from './support.ts'
 
 const KEYS = 3000

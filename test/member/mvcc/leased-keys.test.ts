@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { LeasedKeys } from '../../../member/src/mvcc/leased-keys.ts'
+import { LeasedKeys } from '../../../member/src/store/mvcc/leased-keys.ts'
 
 const LEASE = '0000000000000001'
 

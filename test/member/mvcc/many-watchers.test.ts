@@ -7,7 +7,7 @@ import {
   type WatchBatch,
   Watchers,
   type WatchOwner,
-} from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/mvcc/store.ts'
 import { expectAtMostNightly } from '../../support/nightly.ts'
 import { bytes, put } from './support.ts'
 

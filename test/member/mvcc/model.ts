@@ -11,7 +11,7 @@ import type {
   RangeQuery,
   TxnOp,
   TxnRequest,
-} from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/mvcc/store.ts'
 
 export interface ModelVersion extends KeyValue {
   readonly sub: number

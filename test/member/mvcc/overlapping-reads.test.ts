@@ -2,7 +2,7 @@
 // order they begin and end.
 
 import { expect, test } from 'vitest'
-import { Store } from '../../../member/src/mvcc/store.ts'
+import { Store } from '../../../member/src/store/mvcc/store.ts'
 import { accepted, FROM, put, rows, text } from './support.ts'
 
 const KEYS = ['a', 'b', 'c', 'd']

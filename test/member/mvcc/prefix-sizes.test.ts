@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { atOnce } from '../../../member/src/mvcc/slices.ts'
-import { Store } from '../../../member/src/mvcc/store.ts'
+import { atOnce } from '../../../member/src/store/mvcc/slices.ts'
+import { Store } from '../../../member/src/store/mvcc/store.ts'
 
 const bytes = (text: string) => Buffer.from(text)
 const many = (count: number, name: (i: number) => string) =>

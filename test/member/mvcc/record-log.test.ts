@@ -1,8 +1,8 @@
 // The slabs of the log of changes stay within the bounds that keep each step of a compaction short.
 
 import { expect, test } from 'vitest'
-import { RecordLog } from '../../../member/src/mvcc/record-log.ts'
-import { SLAB_RECORDS_MAX, SLAB_WORDS_MAX } from '../../../member/src/mvcc/slab.ts'
+import { RecordLog } from '../../../member/src/store/mvcc/record-log.ts'
+import { SLAB_RECORDS_MAX, SLAB_WORDS_MAX } from '../../../member/src/store/mvcc/slab.ts'
 import { bytes, NO_BYTES } from './support.ts'
 
 test('small records fill one slab after the other, none beyond its bounds', () => {

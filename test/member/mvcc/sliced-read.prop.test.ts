@@ -9,7 +9,7 @@ import {
   Store,
   type TxnOp,
   type TxnResult,
-} from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/mvcc/store.ts'
 import { accepted, edgeKeys, FROM, put, RequestSource, rows, text } from './support.ts'
 import { seeds } from '../../support/seeds.ts'
 

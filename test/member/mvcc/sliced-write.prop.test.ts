@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { atOnce, type Slices, Store, Watchers } from '../../../member/src/mvcc/store.ts'
+import { atOnce, type Slices, Store, Watchers } from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, copyOf, edgeKeys, FROM, put, RequestSource, rows } from './support.ts'
 
 const LEASES = ['00000000000000ab', '00000000000000cd']

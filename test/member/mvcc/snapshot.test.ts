@@ -3,8 +3,8 @@
 import { describe, expect, test } from 'vitest'
 import { hasCode } from '../../../lib/errors.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { StoreRestorer } from '../../../member/src/mvcc/restore.ts'
-import { Store } from '../../../member/src/mvcc/store.ts'
+import { StoreRestorer } from '../../../member/src/store/mvcc/restore.ts'
+import { Store } from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, copyOf, FROM, put, rows } from './support.ts'
 
 const ALL = { key: FROM, rangeEnd: FROM }

@@ -4,8 +4,8 @@
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { IntervalIndex } from '../../../member/src/mvcc/interval-index.ts'
-import { type Interval, Store, Watchers } from '../../../member/src/mvcc/store.ts'
+import { IntervalIndex } from '../../../member/src/store/mvcc/interval-index.ts'
+import { type Interval, Store, Watchers } from '../../../member/src/store/mvcc/store.ts'
 import { contains, hex } from './model.ts'
 import {
   accepted,

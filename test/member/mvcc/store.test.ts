@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { type KeyValue, type RangeQuery, Store } from '../../../member/src/mvcc/store.ts'
+import { type KeyValue, type RangeQuery, Store } from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, FROM, NO_BYTES, put, reasonOf, rows, text } from './support.ts'
 
 const ALL = { key: FROM, rangeEnd: FROM }

@@ -1,7 +1,7 @@
 // Shared by the tests of the key space: bytes from text, plain rows, and requests drawn from a seed.
 
 import { type Prng } from '../../../lib/prng.ts'
-import { StoreRestorer } from '../../../member/src/mvcc/restore.ts'
+import { StoreRestorer } from '../../../member/src/store/mvcc/restore.ts'
 import type {
   Compare,
   Interval,
@@ -13,7 +13,7 @@ import type {
   Store,
   TxnOp,
   TxnRequest,
-} from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/mvcc/store.ts'
 
 export const FROM = new Uint8Array(1)
 export const NO_BYTES = new Uint8Array(0)

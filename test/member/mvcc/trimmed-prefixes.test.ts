@@ -2,8 +2,13 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { StoreRestorer } from '../../../member/src/mvcc/restore.ts'
-import { type RangeQuery, type Slices, Store, Watchers } from '../../../member/src/mvcc/store.ts'
+import { StoreRestorer } from '../../../member/src/store/mvcc/restore.ts'
+import {
+  type RangeQuery,
+  type Slices,
+  Store,
+  Watchers,
+} from '../../../member/src/store/mvcc/store.ts'
 
 const bytes = (text: string): Buffer => Buffer.from(text)
 

@@ -10,7 +10,7 @@ import {
   type TxnOp,
   type TxnRequest,
   validateTxn,
-} from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, FROM, put, text } from './support.ts'
 
 const below = (name: string) => ({ key: bytes(`${name}/`), rangeEnd: bytes(`${name}0`) })

@@ -8,7 +8,7 @@ import {
   type TxnOp,
   type TxnRequest,
   validateTxn,
-} from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, FROM, NO_BYTES, put, reasonOf, rows, text } from './support.ts'
 
 const put1 = (key: string, value = ''): TxnOp => ({

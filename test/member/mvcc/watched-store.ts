@@ -4,7 +4,7 @@
 import { strict as assert } from 'node:assert'
 import { compareBytes } from '../../../lib/bytes.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { intervalKind } from '../../../member/src/mvcc/requests.ts'
+import { intervalKind } from '../../../member/src/store/mvcc/requests.ts'
 import {
   Store,
   type WatchBatch,
@@ -12,7 +12,7 @@ import {
   Watchers,
   type WatchOwner,
   type WatchRequest,
-} from '../../../member/src/mvcc/store.ts'
+} from '../../../member/src/store/mvcc/store.ts'
 import { copyOf, edgeKeys, RequestSource } from './support.ts'
 
 interface Change {

@@ -1,7 +1,12 @@
 // Tests that a watcher that ends, or whose history is compacted, does not affect the others.
 
 import { expect, test, vi } from 'vitest'
-import { Store, type Watcher, Watchers, type WatchOwner } from '../../../member/src/mvcc/store.ts'
+import {
+  Store,
+  type Watcher,
+  Watchers,
+  type WatchOwner,
+} from '../../../member/src/store/mvcc/store.ts'
 import { accepted, bytes, put } from './support.ts'
 
 test('a watcher whose history is compacted ends, while another continues from the compact revision', () => {

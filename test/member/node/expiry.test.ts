@@ -1,8 +1,8 @@
 // Tests that a cluster deletes keys at their deadlines, whatever happens to its leader.
 
 import { expect, test, vi } from 'vitest'
-import type { RequestBody } from '../../../member/src/apply/request.ts'
-import { Keys } from '../../../member/src/node/requests/keys.ts'
+import type { RequestBody } from '../../../member/src/store/apply/request.ts'
+import { Keys } from '../../../member/src/store/node/requests/keys.ts'
 import { type Host, MemberCluster, watch } from '../../support/member-cluster.ts'
 
 const CALL = { timeoutMs: 5000 }

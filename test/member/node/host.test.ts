@@ -2,7 +2,7 @@
 // released completely, and none is mistaken for another.
 
 import { expect, test } from 'vitest'
-import { MemberHost } from '../../../member/src/node/host.ts'
+import { MemberHost } from '../../../member/src/store/node/host.ts'
 import { type Host, MemberCluster, put } from '../../support/member-cluster.ts'
 
 const EVERYTHING = { prefix: new Uint8Array(0) }

@@ -2,11 +2,11 @@
 // it, or after authentication was turned on.
 
 import { expect, test } from 'vitest'
-import type { RequestBody } from '../../../member/src/apply/request.ts'
-import { OWN_WORK } from '../../../member/src/node/auth-node.ts'
-import { memberIdOf } from '../../../member/src/node/identity.ts'
-import { Keys } from '../../../member/src/node/requests/keys.ts'
-import type { NodeSettings } from '../../../member/src/node/settings.ts'
+import type { RequestBody } from '../../../member/src/store/apply/request.ts'
+import { OWN_WORK } from '../../../member/src/store/node/auth-node.ts'
+import { memberIdOf } from '../../../member/src/store/node/identity.ts'
+import { Keys } from '../../../member/src/store/node/requests/keys.ts'
+import type { NodeSettings } from '../../../member/src/store/node/settings.ts'
 import { type Host, MemberCluster, put, read, watch } from '../../support/member-cluster.ts'
 
 const CALL = { timeoutMs: 5000, caller: OWN_WORK }

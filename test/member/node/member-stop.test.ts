@@ -2,8 +2,8 @@
 // it was doing.
 
 import { expect, test } from 'vitest'
-import type { ApplyResult } from '../../../member/src/apply/state-machine.ts'
-import type { WaitingLease } from '../../../member/src/node/requests/leases.ts'
+import type { ApplyResult } from '../../../member/src/store/apply/state-machine.ts'
+import type { WaitingLease } from '../../../member/src/store/node/requests/leases.ts'
 import {
   ELECTION_MS,
   type Host,

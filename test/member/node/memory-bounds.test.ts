@@ -1,7 +1,7 @@
 // The bounds on a member's memory other than the size of keys and values (docs/memory.md).
 
 import { expect, test } from 'vitest'
-import type { RequestBody } from '../../../member/src/apply/request.ts'
+import type { RequestBody } from '../../../member/src/store/apply/request.ts'
 import { type Host, MemberCluster, watch } from '../../support/member-cluster.ts'
 
 const key = Buffer.from('k')

@@ -1,7 +1,7 @@
 // Paced work leaves time for the rest of the event loop.
 
 import { expect, test } from 'vitest'
-import { paced } from '../../../member/src/node/paced.ts'
+import { paced } from '../../../member/src/store/node/paced.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 /** Returns ten pieces that each take `pieceMs`. The log records when other work had its turn. */

@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Readiness } from '../../../member/src/node/readiness.ts'
+import { Readiness } from '../../../member/src/store/node/readiness.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const PERIOD_MS = 1000

@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { loadSnapshot } from '../../../member/src/node/snapshots/restore.ts'
+import { loadSnapshot } from '../../../member/src/store/node/snapshots/restore.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { place } from '../../support/snapshot-files.ts'
 

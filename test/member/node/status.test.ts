@@ -1,9 +1,9 @@
 // A member's status while something is wrong. Each field has its own value and reports one thing.
 
 import { expect, test } from 'vitest'
-import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { BASE_SETTINGS, nodeSettings } from '../../../member/src/node/settings.ts'
-import { whyNotReady } from '../../../member/src/node/status.ts'
+import type { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { BASE_SETTINGS, nodeSettings } from '../../../member/src/store/node/settings.ts'
+import { whyNotReady } from '../../../member/src/store/node/status.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import { ELECTION_MS, type Host, MemberCluster, put } from '../../support/member-cluster.ts'
 

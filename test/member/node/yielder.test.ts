@@ -3,7 +3,7 @@
 import { stat } from 'node:fs/promises'
 import { expect, test } from 'vitest'
 import { type Clock, systemTimers, type Timers } from '../../../lib/clock.ts'
-import { Yielder } from '../../../member/src/node/yielder.ts'
+import { Yielder } from '../../../member/src/store/node/yielder.ts'
 
 /** Every reading of this clock counts as a millisecond of work. */
 class WorkingClock implements Clock, Timers {

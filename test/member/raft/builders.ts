@@ -1,7 +1,7 @@
 // A single core that tests feed one message at a time, and builders for those messages.
 
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { RaftConfig } from '../../../member/src/raft/config.ts'
+import type { RaftConfig } from '../../../member/src/store/raft/config.ts'
 import type {
   MsgApp,
   MsgAppResp,
@@ -9,8 +9,8 @@ import type {
   MsgVoteResp,
   PeerMessage,
 } from '../../../member/src/wire/raft-message.ts'
-import { RawNode } from '../../../member/src/raft/raw-node.ts'
-import type { Ready } from '../../../member/src/raft/ready.ts'
+import { RawNode } from '../../../member/src/store/raft/raw-node.ts'
+import type { Ready } from '../../../member/src/store/raft/ready.ts'
 import type { ConfState, Entry, HardState } from '../../../member/src/wire/raft-types.ts'
 import { bytesOf, confStateOf, memberId } from './cluster.ts'
 

@@ -4,10 +4,10 @@
 
 import { invariant } from '../../../lib/assert.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { RaftConfig } from '../../../member/src/raft/config.ts'
+import type { RaftConfig } from '../../../member/src/store/raft/config.ts'
 import type { Message, PeerMessage } from '../../../member/src/wire/raft-message.ts'
-import { RawNode } from '../../../member/src/raft/raw-node.ts'
-import type { Progress, Ready } from '../../../member/src/raft/ready.ts'
+import { RawNode } from '../../../member/src/store/raft/raw-node.ts'
+import type { Progress, Ready } from '../../../member/src/store/raft/ready.ts'
 import type {
   ConfState,
   Entry,

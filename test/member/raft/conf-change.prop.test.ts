@@ -9,8 +9,8 @@ import {
   checkConfState,
   confChangeProblem,
   isJoint,
-} from '../../../member/src/raft/conf-change.ts'
-import { majority } from '../../../member/src/raft/quorum.ts'
+} from '../../../member/src/store/raft/conf-change.ts'
+import { majority } from '../../../member/src/store/raft/quorum.ts'
 import type {
   ConfChange,
   ConfChangeSingle,

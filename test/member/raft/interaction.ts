@@ -6,9 +6,9 @@ import {
   describeEntry,
   describeMessage,
   describeTrace,
-} from '../../../member/src/raft/describe.ts'
+} from '../../../member/src/store/raft/describe.ts'
 import type { PeerMessage } from '../../../member/src/wire/raft-message.ts'
-import type { Ready } from '../../../member/src/raft/ready.ts'
+import type { Ready } from '../../../member/src/store/raft/ready.ts'
 import type { ConfChangeSingle } from '../../../member/src/wire/raft-types.ts'
 import type { Command } from '../../support/datadriven.ts'
 import { Cluster, confStateOf, memberId, memberNumber } from './cluster.ts'

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { MsgVoteResp } from '../../../member/src/wire/raft-message.ts'
-import { RawNode } from '../../../member/src/raft/raw-node.ts'
+import { RawNode } from '../../../member/src/store/raft/raw-node.ts'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { ELECTION_TICKS, entry, heartbeat, lone, vote, voteResp } from './builders.ts'
 import { confStateOf, memberId } from './cluster.ts'

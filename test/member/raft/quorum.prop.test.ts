@@ -8,8 +8,8 @@ import {
   majority,
   majorityValue,
   majorityVotes,
-} from '../../../member/src/raft/quorum.ts'
-import { Tracker } from '../../../member/src/raft/tracker.ts'
+} from '../../../member/src/store/raft/quorum.ts'
+import { Tracker } from '../../../member/src/store/raft/tracker.ts'
 import type { ConfState, MemberId } from '../../../member/src/wire/raft-types.ts'
 import { memberId } from './cluster.ts'
 

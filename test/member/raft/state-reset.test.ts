@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { Inflights } from '../../../member/src/raft/inflights.ts'
+import { Inflights } from '../../../member/src/store/raft/inflights.ts'
 import { append, appendResp, ELECTION_TICKS, heartbeat, lone, vote, voteResp } from './builders.ts'
 import type { LoneNode } from './builders.ts'
 import { bytesOf, confStateOf, memberId } from './cluster.ts'

@@ -2,7 +2,7 @@
 
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
-import { eventsOf } from '../../../member/src/rest-client/events.ts'
+import { eventsOf } from '../../../member/src/client/rest-client/events.ts'
 
 function parse(text: string, chunkBytes: number) {
   const bytes = Buffer.from(text)

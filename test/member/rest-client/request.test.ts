@@ -4,7 +4,7 @@ import { getEventListeners, once } from 'node:events'
 import { Agent, createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { assert, expect, onTestFinished, test } from 'vitest'
-import { download, request } from '../../../member/src/rest-client/request.ts'
+import { download, request } from '../../../member/src/client/rest-client/request.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

@@ -5,7 +5,7 @@ import { Value } from 'typebox/value'
 import { describe, expect, test } from 'vitest'
 import { ERROR_CODES, RaftbaseError } from '../../../lib/errors.ts'
 import { ProblemSchema } from '../../../member/src/wire/rest-contract.ts'
-import { isFault, problemResponse } from '../../../member/src/rest/errors.ts'
+import { isFault, problemResponse } from '../../../member/src/server/rest/errors.ts'
 
 function problem(error: unknown) {
   const answer = problemResponse(error)

@@ -3,7 +3,7 @@
 import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import { expect, test, vi } from 'vitest'
-import { EventStream } from '../../../member/src/rest/event-stream.ts'
+import { EventStream } from '../../../member/src/server/rest/event-stream.ts'
 
 test('a stream closes immediately if its client has already disconnected', async () => {
   const response = new ServerResponse(new IncomingMessage(new Socket()))

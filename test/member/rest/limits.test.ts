@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { admissionLimits, SNAPSHOT_EXPORTS_MAX } from '../../../member/src/config/limits.ts'
-import { REST_LIMITS as LIMITS } from '../../../member/src/rest/limits.ts'
+import { REST_LIMITS as LIMITS } from '../../../member/src/server/rest/limits.ts'
 
 function count(value: number): string {
   return value.toLocaleString('en-US')

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import type { RouteOptions } from 'fastify'
 import type { TObject } from 'typebox'
 import { expect, test } from 'vitest'
-import { pathTemplate } from '../../../member/src/rest/target.ts'
+import { pathTemplate } from '../../../member/src/server/rest/target.ts'
 import { testApp } from './support.ts'
 
 const COMMITTED = new URL('../../../member/openapi.json', import.meta.url)

@@ -3,9 +3,9 @@
 import type { AddressInfo } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Registry } from '../../../lib/telemetry/metrics.ts'
-import { ByteBudget } from '../../../member/src/budget/byte-budget.ts'
-import type { NodeStatus } from '../../../member/src/node/types.ts'
-import { createProbeServer } from '../../../member/src/rest/probe-listener.ts'
+import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
+import type { NodeStatus } from '../../../member/src/store/node/types.ts'
+import { createProbeServer } from '../../../member/src/server/rest/probe-listener.ts'
 import { MemoryMemberNode } from '../../support/memory-member-node.ts'
 import { send, testApp } from './support.ts'
 

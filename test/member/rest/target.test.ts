@@ -9,7 +9,7 @@ import {
   parsePositiveInteger,
   parseQuery,
   percentDecode,
-} from '../../../member/src/rest/target.ts'
+} from '../../../member/src/server/rest/target.ts'
 import { listen, send, testApp } from './support.ts'
 
 function refusal(action: () => unknown): RaftbaseError {

@@ -6,14 +6,14 @@ import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.t
 import { type Change, changesOf } from '../../../member/src/sdk/changes.ts'
 import type { Channel, Listener } from '../../../member/src/client/channel.ts'
 import type { Keys } from '../../../member/src/sdk/keys.ts'
-import { status, TOO_MANY_REQUESTS } from '../../../member/src/grpc/status.ts'
+import { status, TOO_MANY_REQUESTS } from '../../../member/src/net/grpc/status.ts'
 import { newEvent, newKeyValue } from '../../../member/src/wire/mvcc.gen.ts'
 import {
   decodeWatchRequest,
   encodeWatchResponse,
   newWatchResponse,
 } from '../../../member/src/wire/watch.gen.ts'
-import { NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
+import { NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
 import { outcomeOf, Program } from './program.ts'
 import { collectGarbage, countHeld } from '../../support/garbage.ts'
 

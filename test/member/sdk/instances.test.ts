@@ -2,7 +2,7 @@
 
 import type { NetworkInterfaceInfo } from 'node:os'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { status } from '../../../member/src/grpc/status.ts'
+import { status } from '../../../member/src/net/grpc/status.ts'
 import { connect } from '../../../member/src/sdk/connect.ts'
 import { defaultAddress } from '../../../member/src/sdk/instances/default-address.ts'
 import { LOST, outcomeOf, Program } from './program.ts'

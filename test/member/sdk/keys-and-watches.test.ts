@@ -6,8 +6,8 @@ import { describe, expect, test } from 'vitest'
 import type { WatchOptions } from '../../../member/src/sdk/changes.ts'
 import type { Reply } from '../../../member/src/client/channel.ts'
 import type { Keys } from '../../../member/src/sdk/keys.ts'
-import { NO_LEADER, STOPPED } from '../../../member/src/etcd-api/error-map.ts'
-import { TOO_MANY_REQUESTS } from '../../../member/src/grpc/status.ts'
+import { NO_LEADER, STOPPED } from '../../../member/src/server/etcd-api/error-map.ts'
+import { TOO_MANY_REQUESTS } from '../../../member/src/net/grpc/status.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 const WRITES: readonly (readonly [string, (kv: Keys) => Promise<unknown>])[] = [

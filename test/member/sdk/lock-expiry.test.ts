@@ -8,7 +8,7 @@ import type { Channel } from '../../../member/src/client/channel.ts'
 import { Cluster } from '../../../member/src/sdk/cluster.ts'
 import { LEASE_GRANT, TXN } from '../../../member/src/client/methods.ts'
 import type { Held } from '../../../member/src/sdk/held-lock.ts'
-import { OK } from '../../../member/src/grpc/status.ts'
+import { OK } from '../../../member/src/net/grpc/status.ts'
 import {
   encodeTxnResponse,
   newRangeResponse,

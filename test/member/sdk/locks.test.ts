@@ -6,8 +6,8 @@ import type { RaftbaseError } from '../../../lib/errors.ts'
 import type { Held } from '../../../member/src/sdk/held-lock.ts'
 import type { LockOptions, Work } from '../../../member/src/sdk/locks.ts'
 import { MEMBER_REMOVED } from '../../../member/src/client/failures.ts'
-import { LEASES_NEED_LEVEL, NO_LEADER } from '../../../member/src/etcd-api/error-map.ts'
-import { status } from '../../../member/src/grpc/status.ts'
+import { LEASES_NEED_LEVEL, NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
+import { status } from '../../../member/src/net/grpc/status.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 /** Each call by its name. The semaphore has two permits, and the schedule ticks every second. */

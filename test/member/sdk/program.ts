@@ -10,7 +10,7 @@ import { PortCalls } from '../../../member/src/sdk/embed/port-calls.ts'
 import { PortChannel } from '../../../member/src/sdk/embed/port-channel.ts'
 import { unpack } from '../../../member/src/sdk/embed/port-codec.ts'
 import type { FromMember, ToMember } from '../../../member/src/sdk/embed/port-messages.ts'
-import { status, type Status } from '../../../member/src/grpc/status.ts'
+import { status, type Status } from '../../../member/src/net/grpc/status.ts'
 import type { ManualTimers } from '../../support/manual-timers.ts'
 import { ApplyingMember } from '../etcd-api/applying-member.ts'
 

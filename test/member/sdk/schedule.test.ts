@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import type { ScheduleOptions, Tick } from '../../../member/src/sdk/schedule.ts'
-import { refusalStatus } from '../../../member/src/etcd-api/error-map.ts'
-import { status } from '../../../member/src/grpc/status.ts'
+import { refusalStatus } from '../../../member/src/server/etcd-api/error-map.ts'
+import { status } from '../../../member/src/net/grpc/status.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 const EVERY_SECOND = '* * * * * *'

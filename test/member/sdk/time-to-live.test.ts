@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { RANGE, TXN } from '../../../member/src/client/methods.ts'
-import { refusalStatus } from '../../../member/src/etcd-api/error-map.ts'
+import { refusalStatus } from '../../../member/src/server/etcd-api/error-map.ts'
 import { exists } from '../../../member/src/sdk/compares.ts'
 import { newRangeRequest, newTxnRequest } from '../../../member/src/wire/kv.gen.ts'
 import { isCheckpointedLease } from '../../../member/src/wire/lease-id.ts'

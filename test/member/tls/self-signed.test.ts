@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { ensureSelfSigned, keepSelfSigned } from '../../../member/src/tls/self-signed.ts'
+import { ensureSelfSigned, keepSelfSigned } from '../../../member/src/net/tls/self-signed.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 

@@ -11,7 +11,7 @@ import {
   type ClusterView,
   type MemberQueryResponse,
   tcpNetwork,
-} from '../../../member/src/transport/peer-transport.ts'
+} from '../../../member/src/store/transport/peer-transport.ts'
 import { DEADLINE_MS } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { CLUSTER_ID, memberId, startMember } from './harness.ts'

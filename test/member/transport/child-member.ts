@@ -8,7 +8,7 @@ import {
   PEER_PROTOCOL_VERSION,
   PeerTransport,
   tcpNetwork,
-} from '../../../member/src/transport/peer-transport.ts'
+} from '../../../member/src/store/transport/peer-transport.ts'
 import { CLUSTER_ID, memberId } from './identities.ts'
 
 const [number, peer, peerUrl] = process.argv.slice(2)

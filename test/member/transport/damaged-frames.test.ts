@@ -8,7 +8,7 @@ import {
   FrameParser,
   frameOf,
   packFrames,
-} from '../../../member/src/transport/frame.ts'
+} from '../../../member/src/store/transport/frame.ts'
 
 /** The checksum follows the length. A damaged length may also leave a frame that is not complete. */
 const LENGTH_BYTES = 4

@@ -4,7 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { describeDialFailure } from '../../../member/src/transport/dial-failure.ts'
+import { describeDialFailure } from '../../../member/src/store/transport/dial-failure.ts'
 import { eventually } from '../../support/eventually.ts'
 import { addressOf, introduce, startMember } from './harness.ts'
 

@@ -6,8 +6,8 @@ import {
   decodeEvidence,
   encodeEvidence,
   type Evidence,
-} from '../../../member/src/transport/evidence.ts'
-import type { PeerIdentity } from '../../../member/src/transport/options.ts'
+} from '../../../member/src/store/transport/evidence.ts'
+import type { PeerIdentity } from '../../../member/src/store/transport/options.ts'
 import { eventually } from '../../support/eventually.ts'
 import { heartbeat, introduce, memberId, startMember } from './harness.ts'
 import { identityOf, rawHello } from './raw-peer.ts'

@@ -11,7 +11,7 @@ import {
   frameBytes,
   frameOf,
   packFrames,
-} from '../../../member/src/transport/frame.ts'
+} from '../../../member/src/store/transport/frame.ts'
 
 interface Parsed {
   readonly frames: readonly string[]

@@ -3,7 +3,7 @@
 // F38, F52, X2).
 
 import { expect, test } from 'vitest'
-import type { PeerIdentity } from '../../../member/src/transport/options.ts'
+import type { PeerIdentity } from '../../../member/src/store/transport/options.ts'
 import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import {
   addressOf,

@@ -8,9 +8,9 @@ import {
   validateWelcome,
   type KnownMembers,
   welcomeFields,
-} from '../../../member/src/transport/handshake.ts'
-import type { PeerIdentity } from '../../../member/src/transport/options.ts'
-import { type Lookup, sharedLookup } from '../../../member/src/transport/socket.ts'
+} from '../../../member/src/store/transport/handshake.ts'
+import type { PeerIdentity } from '../../../member/src/store/transport/options.ts'
+import { type Lookup, sharedLookup } from '../../../member/src/store/transport/socket.ts'
 import { identityOf } from './raw-peer.ts'
 
 const SELF = identityOf(1)

@@ -13,14 +13,17 @@ import {
   type PeerTransportOptions,
   type TransportLimits,
   type TransportLog,
-} from '../../../member/src/transport/options.ts'
-import { type ClusterView, PeerTransport } from '../../../member/src/transport/peer-transport.ts'
-import { type PeerNetwork, tcpNetwork } from '../../../member/src/transport/socket.ts'
+} from '../../../member/src/store/transport/options.ts'
+import {
+  type ClusterView,
+  PeerTransport,
+} from '../../../member/src/store/transport/peer-transport.ts'
+import { type PeerNetwork, tcpNetwork } from '../../../member/src/store/transport/socket.ts'
 import type {
   NodeMessage,
   PeerAddress,
   TransportHandler,
-} from '../../../member/src/transport/transport.ts'
+} from '../../../member/src/store/transport/transport.ts'
 import { eventually } from '../../support/eventually.ts'
 import { CLUSTER_ID, memberId } from './identities.ts'
 

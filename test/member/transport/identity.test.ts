@@ -2,7 +2,7 @@
 // docs/testing.md, X2).
 
 import { expect, test } from 'vitest'
-import { diffInitialClusters } from '../../../member/src/transport/other-cluster.ts'
+import { diffInitialClusters } from '../../../member/src/store/transport/other-cluster.ts'
 import { eventually } from '../../support/eventually.ts'
 import {
   addressOf,

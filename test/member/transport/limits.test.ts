@@ -2,8 +2,8 @@
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { DEFAULT_TRANSPORT_LIMITS as LIMITS } from '../../../member/src/transport/options.ts'
-import { HEADER_BYTES_MAX } from '../../../member/src/transport/socket.ts'
+import { DEFAULT_TRANSPORT_LIMITS as LIMITS } from '../../../member/src/store/transport/options.ts'
+import { HEADER_BYTES_MAX } from '../../../member/src/store/transport/socket.ts'
 
 const PAGE = readFileSync(new URL('../../../docs/protocol.md', import.meta.url), 'utf8')
 const TEXT = PAGE.replaceAll(/\s+/g, ' ')

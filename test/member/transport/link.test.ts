@@ -4,14 +4,14 @@ import { Buffer } from 'node:buffer'
 import { EventEmitter } from 'node:events'
 import { describe, expect, test } from 'vitest'
 import { systemClock } from '../../../lib/clock.ts'
-import { FRAME_TYPE, FrameParser, frameOf } from '../../../member/src/transport/frame.ts'
-import { Link, type LinkClosure } from '../../../member/src/transport/link.ts'
+import { FRAME_TYPE, FrameParser, frameOf } from '../../../member/src/store/transport/frame.ts'
+import { Link, type LinkClosure } from '../../../member/src/store/transport/link.ts'
 import {
   DEFAULT_TRANSPORT_LIMITS,
   NO_METRICS,
   type TransportLimits,
-} from '../../../member/src/transport/options.ts'
-import type { Socket } from '../../../member/src/transport/socket.ts'
+} from '../../../member/src/store/transport/options.ts'
+import type { Socket } from '../../../member/src/store/transport/socket.ts'
 import { rawFrame } from './raw-peer.ts'
 
 /** Buffers writes until `take`, and reports backpressure above `capacityBytes`. */

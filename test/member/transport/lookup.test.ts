@@ -1,7 +1,7 @@
 // DNS lookups use threads that the disk also needs. These tests cover their limit and sharing.
 
 import { expect, test } from 'vitest'
-import { type Lookup, sharedLookup } from '../../../member/src/transport/socket.ts'
+import { type Lookup, sharedLookup } from '../../../member/src/store/transport/socket.ts'
 
 function harness() {
   const asked: { readonly name: string; readonly answer: (address: string) => void }[] = []

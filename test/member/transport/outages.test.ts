@@ -5,15 +5,15 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { FRAME_TYPE } from '../../../member/src/transport/frame.ts'
-import { NO_METRICS } from '../../../member/src/transport/options.ts'
+import { FRAME_TYPE } from '../../../member/src/store/transport/frame.ts'
+import { NO_METRICS } from '../../../member/src/store/transport/options.ts'
 import {
   queryCluster,
   DEFAULT_TRANSPORT_LIMITS,
   PeerTransport,
   type PeerTransportOptions,
   tcpNetwork,
-} from '../../../member/src/transport/peer-transport.ts'
+} from '../../../member/src/store/transport/peer-transport.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { heartbeat, memberId, RecordingHandler, RecordingLog, type TestMember } from './harness.ts'

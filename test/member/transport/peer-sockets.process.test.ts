@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
-import { tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
+import { tcpNetwork } from '../../../member/src/store/transport/peer-transport.ts'
 import { testCa, leaf } from '../../support/certificates.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
 

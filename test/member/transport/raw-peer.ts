@@ -5,14 +5,17 @@ import { Buffer } from 'node:buffer'
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { crc32 } from 'node:zlib'
-import { FRAME_TYPE } from '../../../member/src/transport/frame.ts'
+import { FRAME_TYPE } from '../../../member/src/store/transport/frame.ts'
 import {
   helloFields,
   PEER_PATH,
   UPGRADE_TOKEN,
   welcomeFields,
-} from '../../../member/src/transport/handshake.ts'
-import { PEER_PROTOCOL_VERSION, type PeerIdentity } from '../../../member/src/transport/options.ts'
+} from '../../../member/src/store/transport/handshake.ts'
+import {
+  PEER_PROTOCOL_VERSION,
+  type PeerIdentity,
+} from '../../../member/src/store/transport/options.ts'
 import { CLUSTER_ID, memberId, type TestMember } from './harness.ts'
 
 export function identityOf(number: number, overrides: Partial<PeerIdentity> = {}): PeerIdentity {

@@ -1,7 +1,7 @@
 // Tests the measurement of a peer's round-trip time.
 
 import { expect, test } from 'vitest'
-import { RoundTrip } from '../../../member/src/transport/round-trip.ts'
+import { RoundTrip } from '../../../member/src/store/transport/round-trip.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 test('a pong is timed from its own ping however late it is, and a missing one does not stop the timing', () => {

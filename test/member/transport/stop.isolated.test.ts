@@ -4,7 +4,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import { queryMember, tcpNetwork } from '../../../member/src/transport/peer-transport.ts'
+import { queryMember, tcpNetwork } from '../../../member/src/store/transport/peer-transport.ts'
 import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { addressOf, heartbeat, introduce, memberId, startCluster, startMember } from './harness.ts'

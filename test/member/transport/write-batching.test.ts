@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { MsgAppResp } from '../../../member/src/wire/raft-message.ts'
-import { tcpNetwork } from '../../../member/src/transport/socket.ts'
+import { tcpNetwork } from '../../../member/src/store/transport/socket.ts'
 import { eventually } from '../../support/eventually.ts'
 import { startCluster } from './harness.ts'
 

@@ -2,7 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import { prefixEnd } from '../../../lib/bytes.ts'
-import { type UndoOptions, undo } from '../../../member/src/undo/undo.ts'
+import { type UndoOptions, undo } from '../../../member/src/tools/undo/undo.ts'
 import { EtcdClient, text } from '../../etcd-api/support/etcd-client.ts'
 import { put, revisionOf } from '../../etcd-api/support/operations.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -21,8 +21,8 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import { systemPrng } from '../../../lib/prng.ts'
-import { DiskFileSystem } from '../../../member/src/wal/disk.ts'
-import { SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
+import { DiskFileSystem } from '../../../member/src/store/wal/disk.ts'
+import { SnapshotStore } from '../../../member/src/store/wal/snapshot-file.ts'
 import {
   batch,
   collect,
@@ -35,7 +35,7 @@ import {
 } from '../../support/log-harness.ts'
 import { openFilesIn } from '../../support/open-files.ts'
 
-const DISK = new URL('../../../member/src/wal/disk.ts', import.meta.url)
+const DISK = new URL('../../../member/src/store/wal/disk.ts', import.meta.url)
 
 let directory: string
 const children: ChildProcess[] = []

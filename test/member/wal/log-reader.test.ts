@@ -2,11 +2,11 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { decodeEntries } from '../../../member/src/node/feed/page-codec.ts'
-import { checksumOf } from '../../../member/src/node/log-page.ts'
+import { decodeEntries } from '../../../member/src/store/node/feed/page-codec.ts'
+import { checksumOf } from '../../../member/src/store/node/log-page.ts'
 import type { Entry, SnapshotMeta } from '../../../member/src/wire/raft-types.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
-import type { Wal } from '../../../member/src/wal/wal.ts'
+import type { Wal } from '../../../member/src/store/wal/wal.ts'
 import {
   batch,
   entries,

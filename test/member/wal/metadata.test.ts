@@ -16,7 +16,7 @@ import {
   writeDirectoryIds,
   writeMetadata,
   writeTombstone,
-} from '../../../member/src/wal/metadata.ts'
+} from '../../../member/src/store/wal/metadata.ts'
 import { IDENTITY } from '../../support/log-harness.ts'
 import {
   MemoryFileSystem,

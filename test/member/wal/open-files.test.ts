@@ -1,12 +1,16 @@
 // No disk failure may leak an open file, because a program that embeds the member keeps running.
 
 import { expect, test } from 'vitest'
-import { readDirectoryIds, readMetadata, writeMetadata } from '../../../member/src/wal/metadata.ts'
+import {
+  readDirectoryIds,
+  readMetadata,
+  writeMetadata,
+} from '../../../member/src/store/wal/metadata.ts'
 import {
   readPortableSnapshot,
   savePortableSnapshot,
-} from '../../../member/src/wal/portable-snapshot.ts'
-import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
+} from '../../../member/src/store/wal/portable-snapshot.ts'
+import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/store/wal/snapshot-file.ts'
 import {
   batch,
   collect,

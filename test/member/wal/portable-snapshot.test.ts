@@ -8,7 +8,7 @@ import {
   PortableSnapshotDecoder,
   readPortableSnapshot,
   savePortableSnapshot,
-} from '../../../member/src/wal/portable-snapshot.ts'
+} from '../../../member/src/store/wal/portable-snapshot.ts'
 import { settle } from '../../support/log-harness.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 import { fileOf, place, SOURCE_CLUSTER, stateOf } from '../../support/snapshot-files.ts'

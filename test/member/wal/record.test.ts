@@ -10,7 +10,7 @@ import {
   RecordEncoder,
   type RecordPlace,
   sealRecord,
-} from '../../../member/src/wal/record.ts'
+} from '../../../member/src/store/wal/record.ts'
 import { entries, hardState, snapshotAt } from '../../support/log-harness.ts'
 
 const PLACE: RecordPlace = { salt: 0x1234_5678, sequence: 7, offset: 12_288 }

@@ -3,8 +3,8 @@
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
-import { SnapshotDecoder } from '../../../member/src/wal/snapshot-stream.ts'
+import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/store/wal/snapshot-file.ts'
+import { SnapshotDecoder } from '../../../member/src/store/wal/snapshot-stream.ts'
 import { collect, IDENTITY, snapshotAt } from '../../support/log-harness.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
 

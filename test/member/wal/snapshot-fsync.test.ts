@@ -2,7 +2,7 @@
 // continue and retry.
 
 import { describe, expect, test } from 'vitest'
-import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
+import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/store/wal/snapshot-file.ts'
 import { IDENTITY, snapshotAt } from '../../support/log-harness.ts'
 import {
   MemoryFileSystem,

@@ -2,7 +2,7 @@
 // overlaps with closing.
 
 import { describe, expect, test } from 'vitest'
-import type { Wal } from '../../../member/src/wal/wal.ts'
+import type { Wal } from '../../../member/src/store/wal/wal.ts'
 import {
   batch,
   entries,

@@ -4,7 +4,7 @@
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { SnapshotMeta } from '../../../member/src/wire/raft-types.ts'
-import type { SaveBatch } from '../../../member/src/wal/wal.ts'
+import type { SaveBatch } from '../../../member/src/store/wal/wal.ts'
 import {
   batch,
   entries,

@@ -2,9 +2,9 @@
 // disk.
 
 import { describe, expect, test } from 'vitest'
-import { readDirectoryIds, writeDirectoryIds } from '../../../member/src/wal/metadata.ts'
-import { bytesBeforeDigest, sealSnapshot } from '../../../member/src/wal/portable-snapshot.ts'
-import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/wal/snapshot-file.ts'
+import { readDirectoryIds, writeDirectoryIds } from '../../../member/src/store/wal/metadata.ts'
+import { bytesBeforeDigest, sealSnapshot } from '../../../member/src/store/wal/portable-snapshot.ts'
+import { encodeSnapshotStream, SnapshotStore } from '../../../member/src/store/wal/snapshot-file.ts'
 import {
   batch,
   collect,

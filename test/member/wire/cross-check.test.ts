@@ -19,7 +19,7 @@ import type {
   MemberId,
   SnapshotMeta,
 } from '../../../member/src/wire/raft-types.ts'
-import type { NodeMessage } from '../../../member/src/transport/transport.ts'
+import type { NodeMessage } from '../../../member/src/store/transport/transport.ts'
 import * as keys from '../../../member/src/wire/keys.gen.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'
 import * as mvcc from '../../../member/src/wire/mvcc.gen.ts'

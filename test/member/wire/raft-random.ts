@@ -9,7 +9,7 @@ import type {
   MemberId,
   SnapshotMeta,
 } from '../../../member/src/wire/raft-types.ts'
-import type { NodeMessage } from '../../../member/src/transport/transport.ts'
+import type { NodeMessage } from '../../../member/src/store/transport/transport.ts'
 
 export function randomBytes(prng: Prng, lengthMax: number): Uint8Array {
   const bytes = new Uint8Array(prng.next(lengthMax + 1))

@@ -140,7 +140,7 @@ export class SimRaft {
   }
 
   /**
-   * Responds as member/src/node/cluster/membership.ts does. `running` are the members that the
+   * Responds as member/src/store/node/cluster/membership.ts does. `running` are the members that the
    * leader hears.
    */
   change(

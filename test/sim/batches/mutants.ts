@@ -2,9 +2,9 @@
 
 import type { Mutant } from '../mutant.ts'
 
-const SESSIONS = 'member/src/apply/client-sessions.ts'
-const MACHINE = 'member/src/apply/state-machine.ts'
-const SERVICE = 'member/src/etcd-api/services/batch.ts'
+const SESSIONS = 'member/src/store/apply/client-sessions.ts'
+const MACHINE = 'member/src/store/apply/state-machine.ts'
+const SERVICE = 'member/src/server/etcd-api/services/batch.ts'
 const COMMON = { caughtBy: ['AssertionError'], seedsMax: 1 }
 
 export const BATCH_RULE_MUTANTS: readonly Mutant[] = [
@@ -92,7 +92,7 @@ export const BATCH_RULE_MUTANTS: readonly Mutant[] = [
   {
     name: 'batch-unchecked-read',
     what: 'the reads of a batch need no permission',
-    file: 'member/src/etcd-api/batch-response.ts',
+    file: 'member/src/server/etcd-api/batch-response.ts',
     from: "{ type: 'read', key, rangeEnd }",
     to: "{ type: 'user' }",
     batchRule: "each call needs its permission, and nobody gets another user's results",
@@ -110,7 +110,7 @@ export const BATCH_RULE_MUTANTS: readonly Mutant[] = [
   {
     name: 'batch-not-in-hash',
     what: 'the state check leaves out the sessions',
-    file: 'member/src/node/state-check/state-hash.ts',
+    file: 'member/src/store/node/state-check/state-hash.ts',
     from: '[leases, auth, sessions]',
     to: '[leases, auth]',
     batchRule: 'sessions are in snapshots, restores and the state check',

@@ -2,18 +2,18 @@
 // the mutants of mutants.ts.
 
 import assert from 'node:assert/strict'
-import { SESSION_LIMITS } from '../../../member/src/apply/client-sessions.ts'
+import { SESSION_LIMITS } from '../../../member/src/store/apply/client-sessions.ts'
 import {
   type BatchBody,
   decodeWrite,
   encodeRequest,
   type RequestBody,
-} from '../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../member/src/apply/state-restorer.ts'
-import type { AuthChange } from '../../../member/src/auth/auth-store.ts'
-import { atOnce } from '../../../member/src/mvcc/store.ts'
-import { hashState } from '../../../member/src/node/state-check/state-hash.ts'
+} from '../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
+import type { AuthChange } from '../../../member/src/store/auth/auth-store.ts'
+import { atOnce } from '../../../member/src/store/mvcc/store.ts'
+import { hashState } from '../../../member/src/store/node/state-check/state-hash.ts'
 import type { BatchCall } from '../../../member/src/wire/batch.gen.ts'
 import { stateOf } from '../../support/snapshot-files.ts'
 import { BatchRig, get, increment, put, remove, rewrite, take } from './rig.ts'

@@ -4,7 +4,7 @@
 // revision. No response may be older than one that was seen before its request.
 
 import { unreachable } from '../../../lib/assert.ts'
-import type { Store as WholeStore } from '../../../member/src/mvcc/store.ts'
+import type { Store as WholeStore } from '../../../member/src/store/mvcc/store.ts'
 import { CheckFailure } from '../../../member/src/simulator/checkers/checker.ts'
 
 type Store = Pick<WholeStore, 'get' | 'compactRevision'>

@@ -3,22 +3,22 @@
 // window.
 
 import { SeededPrng } from '../../../lib/prng.ts'
-import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
+import type { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
 import {
   type BaseFile,
   type LogFile,
   type Span,
   timelinesOf,
-} from '../../../member/src/archive/catalog.ts'
-import { batchesOf, readLogContent } from '../../../member/src/archive/log-file.ts'
-import type { ArchivePolicy } from '../../../member/src/archive/policy.ts'
-import type { ListedFile } from '../../../member/src/archive/ports.ts'
-import { loadPoint } from '../../../member/src/archive/replay.ts'
-import type { ExactPoint } from '../../../member/src/archive/restore-plan.ts'
-import { verifyTimeline } from '../../../member/src/archive/verify.ts'
-import { isFailure } from '../../../member/src/backup/failure.ts'
-import { checksumOf } from '../../../member/src/node/log-page.ts'
-import type { Status } from '../../../member/src/raft/ready.ts'
+} from '../../../member/src/tools/archive/catalog.ts'
+import { batchesOf, readLogContent } from '../../../member/src/tools/archive/log-file.ts'
+import type { ArchivePolicy } from '../../../member/src/tools/archive/policy.ts'
+import type { ListedFile } from '../../../member/src/tools/archive/ports.ts'
+import { loadPoint } from '../../../member/src/tools/archive/replay.ts'
+import type { ExactPoint } from '../../../member/src/tools/archive/restore-plan.ts'
+import { verifyTimeline } from '../../../member/src/tools/archive/verify.ts'
+import { isFailure } from '../../../member/src/tools/backup/failure.ts'
+import { checksumOf } from '../../../member/src/store/node/log-page.ts'
+import type { Status } from '../../../member/src/store/raft/ready.ts'
 import {
   type AppliedEntry,
   type Checker,

@@ -2,7 +2,7 @@
 // Changes are derived by comparing the keys after each entry, independently of the history from
 // which watchers are served.
 
-import type { Store as WholeStore } from '../../../member/src/mvcc/store.ts'
+import type { Store as WholeStore } from '../../../member/src/store/mvcc/store.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
 import type { AppliedEntry, Checker } from '../../../member/src/simulator/checkers/checker.ts'
 

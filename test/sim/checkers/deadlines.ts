@@ -4,8 +4,8 @@
 // response, and gets the model's result. Each read returns a state from during its call. Together
 // this is linearizability.
 
-import type { RequestBody } from '../../../member/src/apply/request.ts'
-import type { KeyValue } from '../../../member/src/mvcc/store.ts'
+import type { RequestBody } from '../../../member/src/store/apply/request.ts'
+import type { KeyValue } from '../../../member/src/store/mvcc/store.ts'
 import {
   type AppliedEntry,
   CheckFailure,

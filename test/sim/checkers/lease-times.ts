@@ -3,7 +3,7 @@
 // timeout more. Only the leader of the term expires a lease, and only once. Times are in simulated
 // world time: if a member's clock runs fast, a lease may end correspondingly earlier.
 
-import type { ApplyOutcome } from '../../../member/src/apply/state-machine.ts'
+import type { ApplyOutcome } from '../../../member/src/store/apply/state-machine.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
 import {
   type AppliedEntry,

@@ -1,8 +1,8 @@
 // Checks that an entry has the same result on all members that apply it, including refusals and
 // what transactions read (guarantee 9, F58). A client thus gets the same response from any member.
 
-import type { ApplyOutcome } from '../../../member/src/apply/state-machine.ts'
-import { Records } from '../../../member/src/mvcc/records.ts'
+import type { ApplyOutcome } from '../../../member/src/store/apply/state-machine.ts'
+import { Records } from '../../../member/src/store/mvcc/records.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
 import {
   type AppliedEntry,

@@ -3,7 +3,7 @@
 // put is its login, `name:password`. The state hash already checks that members have the same
 // users.
 
-import type { StateMachine } from '../../../member/src/apply/state-machine.ts'
+import type { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
 import type { SimMember } from '../../../member/src/simulator/member.ts'
 import {
   type AppliedEntry,

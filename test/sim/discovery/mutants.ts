@@ -5,7 +5,7 @@ import type { Mutant } from '../mutant.ts'
 type Row = Omit<Mutant, 'file' | 'seedsMax'> & { readonly seedsMax?: number }
 
 function inFile(name: string, rows: readonly Row[]): Mutant[] {
-  const file = `member/src/discovery/${name}`
+  const file = `member/src/server/discovery/${name}`
   return rows.map((row) => ({ file, seedsMax: 5, ...row, name: `discovery-${row.name}` }))
 }
 

@@ -1,7 +1,7 @@
 // Scenarios with a lost majority, and with crashes at each change to an instance's directory.
 
 import { hasCode } from '../../../lib/errors.ts'
-import { METADATA_FILE, TOMBSTONE_FILE } from '../../../member/src/wal/metadata.ts'
+import { METADATA_FILE, TOMBSTONE_FILE } from '../../../member/src/store/wal/metadata.ts'
 import type { Instance } from './instance.ts'
 import type { Instances, Platform, Scenario } from './platform.ts'
 

@@ -2,15 +2,19 @@
 // DNS answers, and uses none of the agent's decisions.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { ClusterRecord } from '../../../member/src/discovery/directory.ts'
-import type { Report } from '../../../member/src/discovery/report.ts'
-import { memberIdOf } from '../../../member/src/node/identity.ts'
-import type { Member } from '../../../member/src/node/member.ts'
-import type { Assignment } from '../../../member/src/node/start/start-plan.ts'
+import type { ClusterRecord } from '../../../member/src/server/discovery/directory.ts'
+import type { Report } from '../../../member/src/server/discovery/report.ts'
+import { memberIdOf } from '../../../member/src/store/node/identity.ts'
+import type { Member } from '../../../member/src/store/node/member.ts'
+import type { Assignment } from '../../../member/src/store/node/start/start-plan.ts'
 import type { ConfState, MemberId } from '../../../member/src/wire/raft-types.ts'
 import { CheckFailure } from '../../../member/src/simulator/checkers/checker.ts'
 import type { World } from '../../../member/src/simulator/environment/world.ts'
-import { DISCOVERY_FOLDER, METADATA_FILE, RECORD_FILE } from '../../../member/src/wal/metadata.ts'
+import {
+  DISCOVERY_FOLDER,
+  METADATA_FILE,
+  RECORD_FILE,
+} from '../../../member/src/store/wal/metadata.ts'
 import type { Instance } from './instance.ts'
 
 /** An instance that took over an address this recently may not have been asked yet. */

@@ -27,18 +27,16 @@ export interface ModuleBoundary {
 /** The layers of member/src, from the top. No module imports from a row above its own. */
 export const LAYERS: readonly (readonly string[])[] = [
   ['entry.ts', 'main.ts'],
-  ['cli', 'etcd-command', 'simulator'],
-  ['backup', 'migrate', 'archive', 'undo'],
+  ['tools'],
+  ['simulator'],
   ['sdk'],
-  ['boot', 'discovery'],
-  ['client', 'rest-client', 'bulk'],
-  ['rest', 'console', 'display', 'client-url', 'metrics'],
-  ['etcd-api', 'login'],
-  ['grpc', 'http2', 'budget'],
-  ['node'],
-  ['apply', 'wal', 'transport', 'listener', 'tls', 'wire'],
-  ['raft', 'mvcc', 'lease', 'auth', 'config'],
-  ['serial-table.ts', 'start-thread.ts', 'version.ts'],
+  ['server'],
+  ['client'],
+  ['store'],
+  ['net'],
+  ['wire'],
+  ['config'],
+  ['version.ts'],
 ]
 
 const types = (path: string, names?: readonly string[]): AllowedImport =>
@@ -64,16 +62,16 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   { path: 'lib/contracts/membership-file.ts' },
 ]
 const LIMITS: AllowedImport = { path: 'member/src/config/limits.ts' }
-const TLS: AllowedImport = { path: 'member/src/tls/' }
-const BUDGET: AllowedImport = { path: 'member/src/budget/' }
-const LISTENER: AllowedImport = { path: 'member/src/listener/' }
+const TLS: AllowedImport = { path: 'member/src/net/tls/' }
+const BUDGET: AllowedImport = { path: 'member/src/net/budget/' }
+const LISTENER: AllowedImport = { path: 'member/src/net/listener/' }
 const ETCD_VERSION: AllowedImport = { path: 'member/src/config/etcd-version.ts' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
 const SERIAL_TABLE: AllowedImport = { path: 'lib/serial-table.ts' }
 const OPERATOR_DEADLINE: AllowedImport = { path: 'operator/src/deadline.ts' }
 const HEALTH: AllowedImport = { path: 'lib/health.ts' }
 const REST_CLIENT: readonly AllowedImport[] = ['request', 'request-error', 'body', 'events'].map(
-  (name) => ({ path: `member/src/rest-client/${name}.ts` }),
+  (name) => ({ path: `member/src/client/rest-client/${name}.ts` }),
 )
 const RAFT_TYPES: readonly AllowedImport[] = [
   { path: 'member/src/wire/raft-types.ts' },
@@ -93,20 +91,24 @@ const PURE_STATE: Pick<ModuleBoundary, 'imports' | 'externals'> = {
 export const BOUNDARIES: readonly ModuleBoundary[] = [
   { root: 'lib/', imports: [] },
   {
-    root: 'member/src/raft/',
+    root: 'member/src/store/raft/',
     facade: ['raw-node.ts', 'ready.ts', 'trace.ts', 'config.ts'],
     imports: [ASSERT, types('lib/prng.ts', ['Prng']), ...RAFT_TYPES],
     externals: [],
   },
-  { root: 'member/src/mvcc/', facade: ['store.ts', 'restore.ts', 'importer.ts'], ...PURE_STATE },
-  { root: 'member/src/lease/', facade: ['lessor.ts', 'checkpoints.ts'], ...PURE_STATE },
   {
-    root: 'member/src/auth/',
+    root: 'member/src/store/mvcc/',
+    facade: ['store.ts', 'restore.ts', 'importer.ts'],
+    ...PURE_STATE,
+  },
+  { root: 'member/src/store/lease/', facade: ['lessor.ts', 'checkpoints.ts'], ...PURE_STATE },
+  {
+    root: 'member/src/store/auth/',
     facade: ['auth-store.ts', 'permission-table.ts', 'confined-users.ts'],
     ...PURE_STATE,
   },
   {
-    root: 'member/src/apply/',
+    root: 'member/src/store/apply/',
     facade: ['state-machine.ts', 'state-restorer.ts', 'request.ts', 'responses.ts', 'records.ts'],
     imports: [
       ASSERT,
@@ -114,9 +116,9 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       ERRORS,
       WIRE,
       types('member/src/wire/raft-types.ts', ['ConfState', 'MemberId', 'SnapshotMeta']),
-      { path: 'member/src/mvcc/' },
-      { path: 'member/src/lease/' },
-      { path: 'member/src/auth/' },
+      { path: 'member/src/store/mvcc/' },
+      { path: 'member/src/store/lease/' },
+      { path: 'member/src/store/auth/' },
     ],
     externals: ['node:buffer'],
   },
@@ -128,13 +130,13 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       ERRORS,
       LIMITS,
       ...RAFT_TYPES,
-      types('member/src/transport/transport.ts'),
-      types('member/src/apply/request.ts'),
+      types('member/src/store/transport/transport.ts'),
+      types('member/src/store/apply/request.ts'),
     ],
     externals: ['node:buffer', 'node:zlib'],
   },
   {
-    root: 'member/src/wal/',
+    root: 'member/src/store/wal/',
     facade: [
       'wal.ts',
       'snapshot-file.ts',
@@ -147,12 +149,12 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [LIB, LIMITS, WIRE, types('member/src/wire/raft-types.ts')],
   },
   {
-    root: 'member/src/transport/',
+    root: 'member/src/store/transport/',
     facade: ['transport.ts', 'peer-transport.ts', 'node-codec.ts', 'tls.ts', 'socket.ts'],
     imports: [LIB, LIMITS, TLS, LISTENER, WIRE, ...RAFT_TYPES],
   },
   {
-    root: 'member/src/node/',
+    root: 'member/src/store/node/',
     facade: [
       'loop/driver.ts',
       'loop/apply-entry.ts',
@@ -179,59 +181,59 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       LIMITS,
       SERIAL_TABLE,
       types('member/src/config/'),
-      types('member/src/tls/'),
-      { path: 'member/src/budget/user-shares.ts' },
-      { path: 'member/src/raft/' },
-      { path: 'member/src/apply/' },
-      { path: 'member/src/mvcc/' },
-      { path: 'member/src/lease/' },
-      { path: 'member/src/auth/' },
-      { path: 'member/src/wal/' },
+      types('member/src/net/tls/'),
+      { path: 'member/src/net/budget/user-shares.ts' },
+      { path: 'member/src/store/raft/' },
+      { path: 'member/src/store/apply/' },
+      { path: 'member/src/store/mvcc/' },
+      { path: 'member/src/store/lease/' },
+      { path: 'member/src/store/auth/' },
+      { path: 'member/src/store/wal/' },
       { path: 'member/src/wire/' },
-      types('member/src/transport/transport.ts'),
+      types('member/src/store/transport/transport.ts'),
     ],
   },
   {
-    root: 'member/src/rest/',
+    root: 'member/src/server/rest/',
     facade: ['app.ts', 'application.ts', 'errors.ts'],
     imports: [
       LIB,
       LIMITS,
       { path: 'member/src/config/address.ts' },
       WIRE,
-      { path: 'member/src/node/' },
+      { path: 'member/src/store/node/' },
       TLS,
-      { path: 'member/src/auth/permission-table.ts' },
+      { path: 'member/src/store/auth/permission-table.ts' },
       LISTENER,
       BUDGET,
-      { path: 'member/src/console/' },
+      { path: 'member/src/server/console/' },
     ],
   },
   {
     // The console's state and its static files.
-    root: 'member/src/console/',
+    root: 'member/src/server/console/',
     imports: [
       LIB,
-      { path: 'member/src/auth/permission-table.ts' },
-      types('member/src/node/'),
+      { path: 'member/src/store/auth/permission-table.ts' },
+      types('member/src/store/node/'),
       types('member/src/wire/raft-types.ts'),
     ],
   },
   {
     // The page and what it imports run in the browser, and console/files.ts serves them.
-    root: 'member/src/console/page/',
+    root: 'member/src/server/console/page/',
     imports: [
       HEALTH,
-      { path: 'member/src/display/' },
+      { path: 'member/src/server/display/' },
       { path: 'member/src/wire/instance-record.ts' },
-      types('member/src/console/state.ts'),
+      types('member/src/server/console/state.ts'),
       types('member/src/wire/rest-contract.ts'),
     ],
     externals: [],
   },
   {
     // The console and the commands share these formatters, so they also run in the browser.
-    root: 'member/src/display/',
+    root: 'member/src/server/display/',
     imports: [types('member/src/wire/rest-contract.ts')],
     externals: [],
   },
@@ -239,7 +241,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   { root: 'lib/health.ts', imports: [], externals: [] },
   {
     // HTTP/2 frames and streams. The module knows sockets, but nothing about the payload.
-    root: 'member/src/http2/',
+    root: 'member/src/net/http2/',
     facade: [
       'connection.ts',
       'stream.ts',
@@ -256,38 +258,38 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     // gRPC calls and messages. The module knows no service.
-    root: 'member/src/grpc/',
+    root: 'member/src/net/grpc/',
     imports: [
       LIB,
       TLS,
       BUDGET,
-      { path: 'member/src/http2/' },
+      { path: 'member/src/net/http2/' },
       types('member/src/config/'),
       types('member/src/wire/verified-token.ts'),
     ],
   },
   {
     // Requests and results pass through in their stored form, with no conversion in between.
-    root: 'member/src/etcd-api/',
+    root: 'member/src/server/etcd-api/',
     facade: ['server.ts', 'methods.ts', 'service-context.ts'],
     imports: [
       LIB,
       LIMITS,
       WIRE,
       { path: 'member/src/config/address.ts' },
-      { path: 'member/src/node/' },
-      { path: 'member/src/apply/' },
-      { path: 'member/src/mvcc/' },
-      { path: 'member/src/auth/' },
+      { path: 'member/src/store/node/' },
+      { path: 'member/src/store/apply/' },
+      { path: 'member/src/store/mvcc/' },
+      { path: 'member/src/store/auth/' },
       ETCD_VERSION,
-      types('member/src/lease/'),
+      types('member/src/store/lease/'),
       types('member/src/config/'),
       BUDGET,
-      { path: 'member/src/grpc/' },
+      { path: 'member/src/net/grpc/' },
     ],
   },
   {
-    root: 'member/src/client-url/',
+    root: 'member/src/server/client-url/',
     facade: ['client-listener.ts'],
     imports: [
       LIB,
@@ -295,11 +297,11 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       TLS,
       LISTENER,
       WIRE,
-      { path: 'member/src/node/' },
+      { path: 'member/src/store/node/' },
       ETCD_VERSION,
-      { path: 'member/src/etcd-api/' },
+      { path: 'member/src/server/etcd-api/' },
       BUDGET,
-      { path: 'member/src/grpc/' },
+      { path: 'member/src/net/grpc/' },
     ],
   },
   {
@@ -308,18 +310,18 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       LIB,
       WIRE,
-      { path: 'member/src/grpc/status.ts' },
-      { path: 'member/src/grpc/message-reader.ts' },
-      { path: 'member/src/http2/' },
+      { path: 'member/src/net/grpc/status.ts' },
+      { path: 'member/src/net/grpc/message-reader.ts' },
+      { path: 'member/src/net/http2/' },
       { path: 'lib/serial-table.ts' },
-      { path: 'member/src/tls/http2-refusal.ts', names: ['INADEQUATE_SECURITY'] },
+      { path: 'member/src/net/tls/http2-refusal.ts', names: ['INADEQUATE_SECURITY'] },
     ],
   },
-  { root: 'member/src/bulk/', imports: [LIB, WIRE] },
+  { root: 'member/src/client/bulk/', imports: [LIB, WIRE] },
   {
     // The library reaches a member only through a channel, so it works the same embedded and remote.
     root: 'member/src/sdk/',
-    imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/grpc/status.ts' }],
+    imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/net/grpc/status.ts' }],
   },
   {
     // The backend for BullMQ reaches a cluster only through the public API, as any library would.
@@ -342,23 +344,26 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   { root: 'member/src/sdk/index.ts' },
   {
     // Copies one cluster into another, as a client of both.
-    root: 'member/src/migrate/',
+    root: 'member/src/tools/migrate/',
     facade: ['migration.ts'],
     imports: [
       LIB,
       WIRE,
       { path: 'member/src/client/' },
-      { path: 'member/src/grpc/status.ts' },
-      { path: 'member/src/bulk/' },
+      { path: 'member/src/net/grpc/status.ts' },
+      { path: 'member/src/client/bulk/' },
       { path: 'member/src/sdk/machine/layout.ts' },
     ],
   },
   {
-    root: 'member/src/budget/',
+    root: 'member/src/net/budget/',
     imports: [LIB, LIMITS],
   },
   { root: 'member/src/config/limits.ts', imports: [LIB] },
-  { root: 'member/src/rest-client/', imports: [LIB, types('member/src/wire/rest-contract.ts')] },
+  {
+    root: 'member/src/client/rest-client/',
+    imports: [LIB, types('member/src/wire/rest-contract.ts')],
+  },
   { root: 'member/src/', imports: [LIB] },
   { root: 'operator/src/api/', imports: [ASSERT, ...SHARED_WITH_MEMBER], externals: [] },
   {
@@ -459,7 +464,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       ...REST_CLIENT,
       types('member/src/client/channel.ts'),
       { path: 'member/src/client/http2-channel.ts' },
-      { path: 'member/src/grpc/status.ts' },
+      { path: 'member/src/net/grpc/status.ts' },
       { path: 'member/src/wire/auth.gen.ts' },
       types('member/src/wire/rest-contract.ts'),
       OPERATOR_DEADLINE,
@@ -501,30 +506,33 @@ export const PACKAGE_HOMES: readonly {
   {
     name: 'yaml',
     homes: [
-      'member/src/etcd-command/config-file.ts',
+      'member/src/tools/etcd-command/config-file.ts',
       'operator/generate-alerts.ts',
       'operator/plugin/output.ts',
       'operator/plugin/kube/kuberc.ts',
       'operator/src/kube/kubeconfig.ts',
     ],
   },
-  { name: 'ws', homes: ['member/src/client-url/websocket.ts', 'operator/plugin/kube/tunnel.ts'] },
+  {
+    name: 'ws',
+    homes: ['member/src/server/client-url/websocket.ts', 'operator/plugin/kube/tunnel.ts'],
+  },
   {
     name: 'rolldown',
     homes: ['member/package/bundle.ts', 'operator/bundle.ts', 'operator/plugin/build.ts'],
   },
-  { name: 'bcryptjs', homes: ['member/src/login/password-thread.ts'] },
-  { name: '@aws-sdk/client-s3', homes: ['member/src/backup/s3-client.ts'] },
-  { name: 'eventsource-parser', homes: ['member/src/rest-client/events.ts'] },
+  { name: 'bcryptjs', homes: ['member/src/server/login/password-thread.ts'] },
+  { name: '@aws-sdk/client-s3', homes: ['member/src/tools/backup/s3-client.ts'] },
+  { name: 'eventsource-parser', homes: ['member/src/client/rest-client/events.ts'] },
   { name: 'socket.io-adapter', homes: ['member/src/sdk/adapters/socket-io/'] },
   { name: 'bullmq', homes: ['member/src/sdk/adapters/bullmq/'] },
   { name: 'croner', homes: ['lib/cron.ts'] },
-  { name: 'jose', homes: ['member/src/login/jwt.ts'] },
+  { name: 'jose', homes: ['member/src/server/login/jwt.ts'] },
   { name: '@prometheus-io/client', homes: ['lib/telemetry/metrics.ts'] },
   { name: 'pino', homes: ['lib/telemetry/logger.ts'] },
-  { name: 'fastify', homes: ['member/src/rest/', 'member/src/sdk/adapters/fastify.ts'] },
+  { name: 'fastify', homes: ['member/src/server/rest/', 'member/src/sdk/adapters/fastify.ts'] },
   {
     name: 'typebox',
-    homes: ['member/src/rest/', 'member/src/wire/rest-contract.ts', 'lib/config/config.ts'],
+    homes: ['member/src/server/rest/', 'member/src/wire/rest-contract.ts', 'lib/config/config.ts'],
   },
 ]

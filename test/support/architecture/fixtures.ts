@@ -16,8 +16,8 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'member/src has layers',
     shows: 'a tool that imports a command',
-    files: { 'member/src/backup/a.ts': "import type { B } from '../cli/b.ts'" },
-    violation: ['member/src/backup/a.ts:1', 'higher layer'],
+    files: { 'member/src/tools/backup/a.ts': "import type { B } from '../cli/b.ts'" },
+    violation: ['member/src/tools/backup/a.ts:1', 'higher layer'],
   },
   {
     rule: 'member/src has layers',
@@ -34,26 +34,30 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'a module imports only',
     shows: 'the core that imports a node: module',
-    files: { 'member/src/raft/log.ts': "import { Buffer } from 'node:buffer'" },
-    violation: ['member/src/raft/log.ts:1', 'nothing from outside the repository', "'node:buffer'"],
+    files: { 'member/src/store/raft/log.ts': "import { Buffer } from 'node:buffer'" },
+    violation: [
+      'member/src/store/raft/log.ts:1',
+      'nothing from outside the repository',
+      "'node:buffer'",
+    ],
   },
   {
     rule: 'a module imports only',
     shows: 'the core that imports a codec',
-    files: { 'member/src/raft/log.ts': "\nimport { Writer } from '../wire/writer.ts'" },
-    violation: ['member/src/raft/log.ts:2', 'may not import member/src/wire/writer.ts'],
+    files: { 'member/src/store/raft/log.ts': "\nimport { Writer } from '../wire/writer.ts'" },
+    violation: ['member/src/store/raft/log.ts:2', 'may not import member/src/wire/writer.ts'],
   },
   {
     rule: 'a module imports only',
     shows: 'the core that imports a real source of randomness',
-    files: { 'member/src/raft/raft.ts': "import { SeededPrng } from '../../../lib/prng.ts'" },
+    files: { 'member/src/store/raft/raft.ts': "import { SeededPrng } from '../../../lib/prng.ts'" },
     violation: ['types of lib/prng.ts {Prng}', 'values {SeededPrng}'],
   },
   {
     rule: 'a module imports only',
     shows: 'the core that imports the Prng type and assertions',
     files: {
-      'member/src/raft/raft.ts':
+      'member/src/store/raft/raft.ts':
         "import type { Prng } from '../../../lib/prng.ts'\nimport { invariant } from '../../../lib/assert.ts'",
     },
     violation: [],
@@ -61,26 +65,28 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'a module imports only',
     shows: 'the state machine that knows consensus',
-    files: { 'member/src/apply/state-machine.ts': "import type { Entry } from '../raft/types.ts'" },
-    violation: ['member/src/apply/ may import types of', 'not types {Entry}'],
+    files: {
+      'member/src/store/apply/state-machine.ts': "import type { Entry } from '../raft/types.ts'",
+    },
+    violation: ['member/src/store/apply/ may import types of', 'not types {Entry}'],
   },
   {
     rule: 'a module imports only',
     shows: 'the log that runs consensus code, where only types are allowed',
-    files: { 'member/src/wal/wal.ts': "import { applyConfChange } from '../raft/types.ts'" },
+    files: { 'member/src/store/wal/wal.ts': "import { applyConfChange } from '../raft/types.ts'" },
     violation: ['types of member/src/wire/raft-types.ts', 'values {applyConfChange}'],
   },
   {
     rule: 'a module imports only',
     shows: 'the driver that reaches a front end',
-    files: { 'member/src/node/driver.ts': "import { buildApp } from '../rest/app.ts'" },
-    violation: ['member/src/node/ may not import member/src/rest/app.ts'],
+    files: { 'member/src/store/node/driver.ts': "import { buildApp } from '../rest/app.ts'" },
+    violation: ['member/src/store/node/ may not import member/src/server/rest/app.ts'],
   },
   {
     rule: 'a module imports only',
     shows: 'a front end that reads the store directly',
-    files: { 'member/src/rest/kv.ts': "import { Store } from '../mvcc/store.ts'" },
-    violation: ['member/src/rest/ may not import member/src/mvcc/store.ts'],
+    files: { 'member/src/server/rest/kv.ts': "import { Store } from '../mvcc/store.ts'" },
+    violation: ['member/src/server/rest/ may not import member/src/store/mvcc/store.ts'],
   },
   {
     rule: 'a module imports only',
@@ -99,8 +105,10 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'a module imports only',
     shows: "the operator that imports the member's internals",
-    files: { 'operator/src/main.ts': "const wal = await import('../../member/src/wal/wal.ts')" },
-    violation: ['operator/src/ may not import member/src/wal/wal.ts'],
+    files: {
+      'operator/src/main.ts': "const wal = await import('../../member/src/store/wal/wal.ts')",
+    },
+    violation: ['operator/src/ may not import member/src/store/wal/wal.ts'],
   },
   {
     rule: 'a module imports only',
@@ -113,19 +121,19 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'another module is imported',
     shows: 'an internal file of another module',
-    files: { 'member/src/node/driver.ts': "import { Segment } from '../wal/segment.ts'" },
-    violation: ['member/src/wal/segment.ts is internal', 'wal.ts'],
+    files: { 'member/src/store/node/driver.ts': "import { Segment } from '../wal/segment.ts'" },
+    violation: ['member/src/store/wal/segment.ts is internal', 'wal.ts'],
   },
   {
     rule: 'another module is imported',
     shows: 'the composition root that constructs the real disk',
-    files: { 'member/src/boot/server.ts': "import { Disk } from './wal/disk.ts'" },
+    files: { 'member/src/server/boot/server.ts': "import { Disk } from './wal/disk.ts'" },
     violation: [],
   },
   {
     rule: 'a package is imported',
     shows: 'the logging library beside lib/telemetry/logger.ts',
-    files: { 'member/src/node/driver.ts': "import pino from 'pino'" },
+    files: { 'member/src/store/node/driver.ts': "import pino from 'pino'" },
     violation: ["'pino' is imported in lib/telemetry/logger.ts only"],
   },
   {
@@ -139,16 +147,16 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'a package is imported',
     shows: 'the HTTP framework beside rest/',
-    files: { 'member/src/boot/server.ts': "import { fastify } from 'fastify'" },
+    files: { 'member/src/server/boot/server.ts': "import { fastify } from 'fastify'" },
     violation: [
-      "'fastify' is imported in member/src/rest/, member/src/sdk/adapters/fastify.ts only",
+      "'fastify' is imported in member/src/server/rest/, member/src/sdk/adapters/fastify.ts only",
     ],
   },
   {
     rule: 'time, randomness',
     shows: 'a clock read in the driver',
-    files: { 'member/src/node/ticker.ts': 'const now = Date.now()' },
-    violation: ['member/src/node/ticker.ts:1', 'Date.now reaches time', 'lib/clock.ts'],
+    files: { 'member/src/store/node/ticker.ts': 'const now = Date.now()' },
+    violation: ['member/src/store/node/ticker.ts:1', 'Date.now reaches time', 'lib/clock.ts'],
   },
   {
     rule: 'time, randomness',
@@ -159,50 +167,50 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'time, randomness',
     shows: 'a timer in the REST API',
-    files: { 'member/src/rest/app.ts': 'setTimeout(() => undefined, 5)' },
+    files: { 'member/src/server/rest/app.ts': 'setTimeout(() => undefined, 5)' },
     violation: ['setTimeout reaches time'],
   },
   {
     rule: 'time, randomness',
     shows: 'a timer hidden in an abort signal',
-    files: { 'member/src/rest/app.ts': 'const signal = AbortSignal.timeout(5)' },
+    files: { 'member/src/server/rest/app.ts': 'const signal = AbortSignal.timeout(5)' },
     violation: ['AbortSignal.timeout reaches time'],
   },
   {
     rule: 'time, randomness',
     shows: 'a random number',
-    files: { 'member/src/transport/backoff.ts': 'const jitter = Math.random()' },
+    files: { 'member/src/store/transport/backoff.ts': 'const jitter = Math.random()' },
     violation: ['Math.random reaches randomness'],
   },
   {
     rule: 'time, randomness',
     shows: 'a file opened past the FileSystem',
-    files: { 'member/src/wal/segment.ts': "import { open } from 'node:fs/promises'" },
-    violation: ["'node:fs/promises' reaches the disk", 'member/src/wal/disk.ts'],
+    files: { 'member/src/store/wal/segment.ts': "import { open } from 'node:fs/promises'" },
+    violation: ["'node:fs/promises' reaches the disk", 'member/src/store/wal/disk.ts'],
   },
   {
     rule: 'time, randomness',
     shows: 'a socket in the driver',
-    files: { 'member/src/node/driver.ts': "import { connect } from 'node:net'" },
+    files: { 'member/src/store/node/driver.ts': "import { connect } from 'node:net'" },
     violation: ["'node:net' reaches the network"],
   },
   {
     rule: 'time, randomness',
     shows: 'an exit from within the log',
-    files: { 'member/src/wal/wal.ts': 'process.exit(1)' },
+    files: { 'member/src/store/wal/wal.ts': 'process.exit(1)' },
     violation: ['process reaches the process'],
   },
   {
     rule: 'time, randomness',
     shows: 'a line on the console',
-    files: { 'member/src/boot/server.ts': "console.log('hello')" },
+    files: { 'member/src/server/boot/server.ts': "console.log('hello')" },
     violation: ['console. reaches the console'],
   },
   {
     rule: 'time, randomness',
     shows: 'the same words in comments, strings, patterns, templates and property names',
     files: {
-      'member/src/node/ticker.ts': [
+      'member/src/store/node/ticker.ts': [
         '// Date.now() and Math.random() are not used here.',
         "const a = 'setTimeout(x)' + `Math.random() ${b} Date`",
         'const c = /Date.now\\(\\)/.test(a) ? { Date: 1 } : socket.setTimeout(5)',
@@ -213,13 +221,13 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'time, randomness',
     shows: 'code inside a template literal',
-    files: { 'member/src/node/ticker.ts': 'const a = `${{ b: `${Date.now()}` }.b} ok`' },
+    files: { 'member/src/store/node/ticker.ts': 'const a = `${{ b: `${Date.now()}` }.b} ok`' },
     violation: ['Date.now reaches time'],
   },
   {
     rule: 'the core knows neither',
     shows: 'an async function in the core',
-    files: { 'member/src/raft/raft.ts': 'export async function step() {}' },
+    files: { 'member/src/store/raft/raft.ts': 'export async function step() {}' },
     violation: ['async in a module without async and time'],
   },
   {
@@ -252,8 +260,8 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'no file is a barrel',
     shows: 'a re-export of what another module declares',
-    files: { 'member/src/node/a.ts': "export * from '../raft/types.ts'\nexport const c = 1" },
-    violation: ["member/src/node/a.ts:1: re-exports '../raft/types.ts' of another module"],
+    files: { 'member/src/store/node/a.ts': "export * from '../raft/types.ts'\nexport const c = 1" },
+    violation: ["member/src/store/node/a.ts:1: re-exports '../raft/types.ts' of another module"],
   },
   {
     rule: 'no file is a barrel',
@@ -272,8 +280,8 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'no file is a barrel',
     shows: 'a file named index.ts',
-    files: { 'member/src/wal/index.ts': 'export const a = 1' },
-    violation: ['member/src/wal/index.ts: named index.ts'],
+    files: { 'member/src/store/wal/index.ts': 'export const a = 1' },
+    violation: ['member/src/store/wal/index.ts: named index.ts'],
   },
   {
     rule: 'no file is a barrel',

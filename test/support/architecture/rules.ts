@@ -185,10 +185,10 @@ function checkFacades(sources: readonly SourceFile[]): string[] {
 /** These construct every module: most with the real seams, and the simulator with its own. */
 function isCompositionRoot(path: string): boolean {
   return isWithin(path, [
-    'member/src/boot/server.ts',
-    'member/src/boot/front-ends.ts',
-    'member/src/boot/open-directory.ts',
-    'member/src/discovery/',
+    'member/src/server/boot/server.ts',
+    'member/src/server/boot/front-ends.ts',
+    'member/src/server/boot/open-directory.ts',
+    'member/src/server/discovery/',
     'member/src/sdk/discovery/thread.ts',
     'member/src/simulator/',
   ])

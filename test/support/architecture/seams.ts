@@ -28,15 +28,15 @@ const SIMULATOR_HOMES = [
 ] as const
 const SOURCES = ['lib/', 'member/src/', 'operator/src/', ...SIMULATOR] as const
 const SIMULATED = [
-  'member/src/raft/',
-  'member/src/mvcc/',
-  'member/src/lease/',
-  'member/src/auth/',
-  'member/src/apply/',
+  'member/src/store/raft/',
+  'member/src/store/mvcc/',
+  'member/src/store/lease/',
+  'member/src/store/auth/',
+  'member/src/store/apply/',
   'member/src/wire/',
-  'member/src/wal/',
-  'member/src/node/',
-  'member/src/transport/',
+  'member/src/store/wal/',
+  'member/src/store/node/',
+  'member/src/store/transport/',
   'lib/serial-table.ts',
 ] as const
 
@@ -53,7 +53,7 @@ export const SEAMS: readonly Seam[] = [
       'lib/clock.ts',
       'lib/telemetry/process-metrics.ts',
       'member/src/client/end-of-turn.ts',
-      'member/src/console/page/',
+      'member/src/server/console/page/',
       'member/src/sdk/adapters/bullmq/store/host.ts',
       'member/src/sdk/testing/real-time.ts',
       ...SIMULATOR_HOMES,
@@ -71,7 +71,7 @@ export const SEAMS: readonly Seam[] = [
     code: /(?!)/,
     modules: ['node:fs', 'node:fs/promises'],
     within: [...SIMULATED, ...SIMULATOR],
-    homes: ['member/src/wal/disk.ts', ...SIMULATOR_HOMES],
+    homes: ['member/src/store/wal/disk.ts', ...SIMULATOR_HOMES],
   },
   {
     name: 'the network',
@@ -87,14 +87,14 @@ export const SEAMS: readonly Seam[] = [
       'node:dns/promises',
     ],
     within: [...SIMULATED, ...SIMULATOR],
-    homes: ['member/src/transport/socket.ts', 'member/src/transport/tls.ts'],
+    homes: ['member/src/store/transport/socket.ts', 'member/src/store/transport/tls.ts'],
   },
   {
     name: 'the process',
     code: /(?<![\w$.#])process\b(?!\s*[:(?])|\bglobalThis\b/,
     modules: ['node:process', 'node:child_process', 'node:cluster', 'node:os'],
     within: SIMULATED,
-    homes: ['member/src/wal/disk.ts'],
+    homes: ['member/src/store/wal/disk.ts'],
   },
   {
     name: 'the console',
@@ -106,4 +106,4 @@ export const SEAMS: readonly Seam[] = [
 ]
 
 /** The Raft core is synchronous. */
-export const SYNCHRONOUS = ['member/src/raft/'] as const
+export const SYNCHRONOUS = ['member/src/store/raft/'] as const

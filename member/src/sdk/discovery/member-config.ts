@@ -11,9 +11,9 @@ import {
   type Service,
   splitAddress,
   urlOf,
-} from '../../discovery/addresses.ts'
-import type { Listening } from '../../discovery/network.ts'
-import type { InstanceTls } from '../../discovery/secret.ts'
+} from '../../server/discovery/addresses.ts'
+import type { Listening } from '../../server/discovery/network.ts'
+import type { InstanceTls } from '../../server/discovery/secret.ts'
 import type { MemberSettings } from '../embed/settings.gen.ts'
 import { invalid } from './options.ts'
 

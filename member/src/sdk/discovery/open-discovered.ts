@@ -4,7 +4,7 @@
 import { closedError } from '../../client/caller.ts'
 import type { ClientTls } from '../../client/credentials.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import { PORT_OFFSETS } from '../../discovery/addresses.ts'
+import { PORT_OFFSETS } from '../../server/discovery/addresses.ts'
 import { withEnvironment } from '../embed/environment.ts'
 import { guarded, logLine, type MemberLogger } from '../embed/logger.ts'
 import { configOf } from '../embed/member-settings.ts'

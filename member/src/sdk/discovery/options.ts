@@ -11,10 +11,10 @@ import {
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { type ClientTls, readTls } from '../../client/credentials.ts'
 import { isLoopback, isWildcard } from '../../config/address.ts'
-import { BASE_PORT_DEFAULT, splitAddress } from '../../discovery/addresses.ts'
-import type { CreatePolicy } from '../../discovery/decide.ts'
-import { parseBasePort, parseNames } from '../../discovery/names.ts'
-import { credentialsFrom, type InstanceTls, parseSecrets } from '../../discovery/secret.ts'
+import { BASE_PORT_DEFAULT, splitAddress } from '../../server/discovery/addresses.ts'
+import type { CreatePolicy } from '../../server/discovery/decide.ts'
+import { parseBasePort, parseNames } from '../../server/discovery/names.ts'
+import { credentialsFrom, type InstanceTls, parseSecrets } from '../../server/discovery/secret.ts'
 import { FLAG, isWhole, type Kind, type Kinds, NAME } from '../options.ts'
 
 /** Each option defaults to a variable, such as `basePort` to RAFTBASE_BASE_PORT. */

@@ -8,11 +8,11 @@ import type { Channel, Listener, Reply, SendOptions, StreamingCall } from '../..
 import type { Access } from '../../client/dial.ts'
 import { Http2Channel } from '../../client/http2-channel.ts'
 import { type Account, withLogin } from '../../client/login.ts'
-import { HttpsDiscovery } from '../../discovery/network.ts'
-import type { Warn } from '../../discovery/problems.ts'
-import { Locator, type Route } from '../../discovery/route.ts'
-import { ANY_HOST, type InstanceTls } from '../../discovery/secret.ts'
-import { type Status, status } from '../../grpc/status.ts'
+import { HttpsDiscovery } from '../../server/discovery/network.ts'
+import type { Warn } from '../../server/discovery/problems.ts'
+import { Locator, type Route } from '../../server/discovery/route.ts'
+import { ANY_HOST, type InstanceTls } from '../../server/discovery/secret.ts'
+import { type Status, status } from '../../net/grpc/status.ts'
 import type { Discovery } from './options.ts'
 
 /** Every number of voters divides this, so programs spread evenly. */

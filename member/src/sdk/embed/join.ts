@@ -8,7 +8,7 @@
 
 import { readFileSync } from 'node:fs'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { findStore } from '../../boot/etcd-data.ts'
+import { findStore } from '../../server/boot/etcd-data.ts'
 import type { Caller } from '../../client/caller.ts'
 import { CONNECT_KINDS, type JoinOptions, warnOfUnusedTls, urlsOf } from '../connect.ts'
 import { type ClientTls, type Credentials, readTls } from '../../client/credentials.ts'
@@ -17,7 +17,7 @@ import { type ClusterMember, Deadline, idText, listMembers, removeById } from '.
 import { MEMBER_ADD, MEMBER_UPDATE } from '../../client/methods.ts'
 import { CALL_KINDS, checkArgument, checkOptions, type Kinds } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
-import { METADATA_FILE, RESTORED_FILE, TOMBSTONE_FILE } from '../../wal/metadata.ts'
+import { METADATA_FILE, RESTORED_FILE, TOMBSTONE_FILE } from '../../store/wal/metadata.ts'
 import type { MemberState } from './port-messages.ts'
 import type { MemberSettings } from './settings.gen.ts'
 import { REPLACEMENT_ADVICE } from './unmanaged/state-warnings.ts'

@@ -4,7 +4,7 @@
 import cluster from 'node:cluster'
 import type { Worker } from 'node:worker_threads'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { startThread } from '../../start-thread.ts'
+import { startThread } from '../../server/start-thread.ts'
 import { unpack } from './port-codec.ts'
 import type { FromMember, MemberThread } from './port-messages.ts'
 import type { ThreadData } from './thread.ts'

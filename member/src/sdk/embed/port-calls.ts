@@ -3,9 +3,9 @@
 // event loop is blocked.
 
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
-import type { Accept, Call, CallHandler } from '../../grpc/connection.ts'
-import { PREFIX_BYTES } from '../../grpc/message-reader.ts'
-import { FAILURE, type Status, status } from '../../grpc/status.ts'
+import type { Accept, Call, CallHandler } from '../../net/grpc/connection.ts'
+import { PREFIX_BYTES } from '../../net/grpc/message-reader.ts'
+import { FAILURE, type Status, status } from '../../net/grpc/status.ts'
 import type { Outbox } from './outbox.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 

@@ -3,7 +3,7 @@
 // by their fields, and short payloads as Latin-1 text. All other messages travel as they are.
 
 import { Buffer } from 'node:buffer'
-import { OK, type Status } from '../../grpc/status.ts'
+import { OK, type Status } from '../../net/grpc/status.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 
 const CALL = 0

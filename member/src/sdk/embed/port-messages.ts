@@ -4,8 +4,8 @@
 import type { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
 import type { ApplicationReport } from '../../../../lib/contracts/application.ts'
-import type { NodeInfo, NodeStatus } from '../../node/types.ts'
-import type { Status } from '../../grpc/status.ts'
+import type { NodeInfo, NodeStatus } from '../../store/node/types.ts'
+import type { Status } from '../../net/grpc/status.ts'
 
 /** A member's thread, or something that emits the same events and takes the same messages. */
 export type MemberThread = EventEmitter & Pick<Worker, 'postMessage'>

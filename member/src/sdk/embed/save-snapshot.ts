@@ -12,9 +12,9 @@ import { Alarm } from '../machine/pacing.ts'
 import { listMembers } from '../membership.ts'
 import { SNAPSHOT_PATH } from '../../client/methods.ts'
 import { CALL_KINDS, checkArgument, checkOptions, FLAG, type Kinds, NAME } from '../options.ts'
-import { CODES, type Status } from '../../grpc/status.ts'
-import { DiskFileSystem } from '../../wal/disk.ts'
-import { savePortableSnapshot } from '../../wal/portable-snapshot.ts'
+import { CODES, type Status } from '../../net/grpc/status.ts'
+import { DiskFileSystem } from '../../store/wal/disk.ts'
+import { savePortableSnapshot } from '../../store/wal/portable-snapshot.ts'
 import { decodeSnapshotResponse } from '../../wire/maintenance.gen.ts'
 
 /**

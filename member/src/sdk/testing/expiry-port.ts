@@ -2,8 +2,8 @@
 // member's thread this port, so nothing outside the process can reach it.
 
 import type { MessagePort } from 'node:worker_threads'
-import { OWN_WORK } from '../../node/auth-node.ts'
-import type { MemberNode } from '../../node/facade.ts'
+import { OWN_WORK } from '../../store/node/auth-node.ts'
+import type { MemberNode } from '../../store/node/facade.ts'
 import type { SerializedError } from '../embed/port-messages.ts'
 import { deserializeError, serializeError } from '../embed/serialized-error.ts'
 

@@ -2,7 +2,7 @@
 // revision on every member, a write that definitely failed exists nowhere, and no write was applied
 // twice. The checker reads the whole history of each member's keys.
 
-import type { StateMachine } from '../../apply/state-machine.ts'
+import type { StateMachine } from '../../store/apply/state-machine.ts'
 import type { SimMember } from '../member.ts'
 import { readValue } from '../workload.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'

@@ -2,10 +2,10 @@
 // the first violation. Each checker has its own file and its own state, and sees only what members
 // expose.
 
-import type { DecodedRequest } from '../../apply/request.ts'
-import type { ApplyResult, StateMachine } from '../../apply/state-machine.ts'
+import type { DecodedRequest } from '../../store/apply/request.ts'
+import type { ApplyResult, StateMachine } from '../../store/apply/state-machine.ts'
 import type { PeerMessage } from '../../wire/raft-message.ts'
-import type { Status } from '../../raft/ready.ts'
+import type { Status } from '../../store/raft/ready.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import type { SimMember } from '../member.ts'
 import type { Plan } from '../plan.ts'

@@ -5,7 +5,7 @@
 
 import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { ConfState, MemberId } from '../../wire/raft-types.ts'
-import type { Status } from '../../raft/ready.ts'
+import type { Status } from '../../store/raft/ready.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 

@@ -2,7 +2,7 @@
 // properties. Leader Completeness (§5.4): a new leader has all of these entries. State Machine
 // Safety (§5.4.3), first half: no two members commit different entries at the same index.
 
-import type { Status } from '../../raft/ready.ts'
+import type { Status } from '../../store/raft/ready.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 

@@ -2,7 +2,7 @@
 // entry by entry, its configuration, and how its state follows from an earlier state of the same
 // process.
 
-import type { RawNode } from '../../raft/raw-node.ts'
+import type { RawNode } from '../../store/raft/raw-node.ts'
 import type { SimMember } from '../member.ts'
 import type { Checker } from './checker.ts'
 

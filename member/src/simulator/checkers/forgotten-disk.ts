@@ -3,7 +3,7 @@
 // current process has seen. The checker does not require it to remember what earlier processes saw.
 
 import type { PeerMessage } from '../../wire/raft-message.ts'
-import type { Status } from '../../raft/ready.ts'
+import type { Status } from '../../store/raft/ready.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 

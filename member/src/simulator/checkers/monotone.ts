@@ -7,7 +7,7 @@
 // leader before it serves a linearizable request.
 
 import type { PeerMessage } from '../../wire/raft-message.ts'
-import type { Status } from '../../raft/ready.ts'
+import type { Status } from '../../store/raft/ready.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'

@@ -4,7 +4,7 @@
 // checks what members report about themselves, either in a simulation or in the status of real
 // processes (test/faults).
 
-import type { StateMachine } from '../../apply/state-machine.ts'
+import type { StateMachine } from '../../store/apply/state-machine.ts'
 import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { SimMember } from '../member.ts'
 import { type AcknowledgedChange, CheckFailure, type Checker, type View } from './checker.ts'

@@ -1,7 +1,7 @@
 // Logins of a simulated member: a password is its own hash, and tokens differ by their log index
 // alone.
 
-import type { LoginOptions } from '../../node/auth-node.ts'
+import type { LoginOptions } from '../../store/node/auth-node.ts'
 
 export const SIM_LOGINS: LoginOptions = {
   passwords: {

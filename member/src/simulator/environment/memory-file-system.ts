@@ -10,7 +10,7 @@
 
 import { basename, dirname } from 'node:path'
 import { RaftbaseError, type ErrorCode } from '../../../../lib/errors.ts'
-import type { DirectoryLock, FileHandle, FileSystem } from '../../wal/file-system.ts'
+import type { DirectoryLock, FileHandle, FileSystem } from '../../store/wal/file-system.ts'
 import { paddedBytesOf, within } from './memory-image.ts'
 import { MemoryDirectory, MemoryInode, type Survival } from './memory-inode.ts'
 

@@ -10,15 +10,15 @@ import type {
   PeerConnectionStatus,
   Transport,
   TransportHandler,
-} from '../../transport/transport.ts'
+} from '../../store/transport/transport.ts'
 import {
   type Fields,
   helloFields,
   type HandshakeResult,
   validateHello,
   type KnownMembers,
-} from '../../transport/handshake.ts'
-import { DEFAULT_TRANSPORT_LIMITS, type PeerIdentity } from '../../transport/options.ts'
+} from '../../store/transport/handshake.ts'
+import { DEFAULT_TRANSPORT_LIMITS, type PeerIdentity } from '../../store/transport/options.ts'
 import { encodeNodeMessage, encodePeerMessage } from '../../wire/raft-codec.ts'
 import type { Endpoint, SimNetwork, Stream } from './network.ts'
 import type { SimProcess } from './process.ts'

@@ -4,7 +4,7 @@
 // failure.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { MembershipCall, MembershipChange } from '../../node/cluster/membership.ts'
+import type { MembershipCall, MembershipChange } from '../../store/node/cluster/membership.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import { CheckFailure } from '../checkers/checker.ts'
 import { membersOf } from '../checkers/one-cluster.ts'

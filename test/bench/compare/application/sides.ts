@@ -2,7 +2,7 @@
 // have their default settings.
 
 import type { ChildProcess } from 'node:child_process'
-import { FEATURE_LEVEL } from '../../../../member/src/apply/request.ts'
+import { FEATURE_LEVEL } from '../../../../member/src/store/apply/request.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { System } from '../cluster/systems.ts'
 import type { Bench } from '../measures/bench.ts'

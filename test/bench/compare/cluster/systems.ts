@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process'
 import { accessSync, constants, existsSync, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../../member/src/cli/dev/members.ts'
+import { NODE_ENVIRONMENT, NODE_FLAGS } from '../../../../member/src/tools/cli/dev/members.ts'
 
 export const REPOSITORY = join(import.meta.dirname, '../../../..')
 /** `make bundle` writes this program, which is the entry point of the image. */

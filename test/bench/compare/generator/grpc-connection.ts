@@ -4,7 +4,7 @@
 
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls, type SecureContext } from 'node:tls'
-import { HeaderReader } from '../../../../member/src/http2/hpack.ts'
+import { HeaderReader } from '../../../../member/src/net/http2/hpack.ts'
 import { messageOf } from '../errors.ts'
 import { type Channel, type Receiver, UNAVAILABLE } from './channel.ts'
 import * as h2 from './frames.ts'

@@ -4,15 +4,15 @@ import { randomBytes } from 'node:crypto'
 import { getEventListeners } from 'node:events'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
-import { BackupFailure } from '../../../../member/src/backup/failure.ts'
-import { readArchiveFlags } from '../../../../member/src/cli/archive/flags.ts'
+import { BackupFailure } from '../../../../member/src/tools/backup/failure.ts'
+import { readArchiveFlags } from '../../../../member/src/tools/cli/archive/flags.ts'
 import {
   BACKUP_COMMANDS,
   KEY_FILE_SETTING,
   S3_WRITE_SETTINGS,
   STORAGE_SETTINGS,
-} from '../../../../member/src/cli/backup/commands.ts'
-import { readCommandFlags } from '../../../../member/src/cli/command-flags.ts'
+} from '../../../../member/src/tools/cli/backup/commands.ts'
+import { readCommandFlags } from '../../../../member/src/tools/cli/command-flags.ts'
 
 export const MIB = 1024 * 1024
 export const SMALL = [Buffer.from('small')]

@@ -1,10 +1,10 @@
 // A joining member replays the cluster's past, and serves clients nothing from that time (X1, X11).
 
 import { expect, test } from 'vitest'
-import type { RequestBody } from '../../../../member/src/apply/request.ts'
-import { digestOf } from '../../../../member/src/node/auth/simple-tokens.ts'
-import { MemberHost } from '../../../../member/src/node/host.ts'
-import { loginIndex } from '../../../../member/src/node/requests/outcomes.ts'
+import type { RequestBody } from '../../../../member/src/store/apply/request.ts'
+import { digestOf } from '../../../../member/src/store/node/auth/simple-tokens.ts'
+import { MemberHost } from '../../../../member/src/store/node/host.ts'
+import { loginIndex } from '../../../../member/src/store/node/requests/outcomes.ts'
 import { type Host, MemberCluster, put, watch } from '../../../support/member-cluster.ts'
 
 const CALL = { timeoutMs: 5000 }

@@ -4,20 +4,20 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { RequestBody } from '../../../../member/src/apply/request.ts'
-import { type AuthChange, AuthStore } from '../../../../member/src/auth/auth-store.ts'
-import { Store } from '../../../../member/src/mvcc/store.ts'
+import type { RequestBody } from '../../../../member/src/store/apply/request.ts'
+import { type AuthChange, AuthStore } from '../../../../member/src/store/auth/auth-store.ts'
+import { Store } from '../../../../member/src/store/mvcc/store.ts'
 import {
   type Caller,
   ROOT,
   type SignedTokens,
   USER,
-} from '../../../../member/src/node/auth-node.ts'
-import { Access } from '../../../../member/src/node/auth/access.ts'
-import type { CallOptions } from '../../../../member/src/node/types.ts'
-import { Keys } from '../../../../member/src/node/requests/keys.ts'
-import { Watching } from '../../../../member/src/node/requests/watching.ts'
-import type { ServingMember } from '../../../../member/src/node/facade.ts'
+} from '../../../../member/src/store/node/auth-node.ts'
+import { Access } from '../../../../member/src/store/node/auth/access.ts'
+import type { CallOptions } from '../../../../member/src/store/node/types.ts'
+import { Keys } from '../../../../member/src/store/node/requests/keys.ts'
+import { Watching } from '../../../../member/src/store/node/requests/watching.ts'
+import type { ServingMember } from '../../../../member/src/store/node/facade.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { watch } from '../../../support/member-cluster.ts'
 

@@ -5,7 +5,7 @@ import {
   digestOf,
   SimpleTokens,
   TOKENS_MAX,
-} from '../../../../member/src/node/auth/simple-tokens.ts'
+} from '../../../../member/src/store/node/auth/simple-tokens.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const LETTERS = 'abcdefghijklmnop'

@@ -6,14 +6,14 @@ import { describe, expect, test } from 'vitest'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { unnamedIdOf } from '../../../../lib/contracts/identity.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import { MembershipCoordinator } from '../../../../member/src/node/cluster/membership-coordinator.ts'
-import type { ClusterRequest } from '../../../../member/src/node/cluster/change-rules.ts'
-import { ClusterChanges } from '../../../../member/src/node/cluster/cluster-changes.ts'
+import { MembershipCoordinator } from '../../../../member/src/store/node/cluster/membership-coordinator.ts'
+import type { ClusterRequest } from '../../../../member/src/store/node/cluster/change-rules.ts'
+import { ClusterChanges } from '../../../../member/src/store/node/cluster/cluster-changes.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import type {
   MemberChangeRequest,
   MemberChangeResponse,
-} from '../../../../member/src/transport/transport.ts'
+} from '../../../../member/src/store/transport/transport.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { defaultSettings, ELECTION_MS } from '../../../support/member-cluster.ts'
 

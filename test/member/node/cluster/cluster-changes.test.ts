@@ -3,13 +3,13 @@
 
 import { expect, test } from 'vitest'
 import { addedAs, unnamedIdOf } from '../../../../lib/contracts/identity.ts'
-import { FEATURE_LEVEL } from '../../../../member/src/apply/request.ts'
+import { FEATURE_LEVEL } from '../../../../member/src/store/apply/request.ts'
 import {
   type ChangeView,
   type ClusterRequest,
   validateChange,
   type EtcdMemberView,
-} from '../../../../member/src/node/cluster/change-rules.ts'
+} from '../../../../member/src/store/node/cluster/change-rules.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { type Host, MemberCluster, watch } from '../../../support/member-cluster.ts'
 

@@ -5,7 +5,7 @@ import type { AutoCompaction } from '../../../../member/src/config/compaction-co
 import {
   CompactionSchedule,
   checkIntervalMs,
-} from '../../../../member/src/node/cluster/compaction-schedule.ts'
+} from '../../../../member/src/store/node/cluster/compaction-schedule.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

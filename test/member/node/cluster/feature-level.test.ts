@@ -2,9 +2,9 @@
 // supports it, and permanently.
 
 import { expect, test } from 'vitest'
-import { StateMachine } from '../../../../member/src/apply/state-machine.ts'
-import { initialMembershipOf } from '../../../../member/src/node/start/recovery.ts'
-import type { FinalizeRequest, FinalizeResult } from '../../../../member/src/node/types.ts'
+import { StateMachine } from '../../../../member/src/store/apply/state-machine.ts'
+import { initialMembershipOf } from '../../../../member/src/store/node/start/recovery.ts'
+import type { FinalizeRequest, FinalizeResult } from '../../../../member/src/store/node/types.ts'
 import { type Host, MemberCluster, watch } from '../../../support/member-cluster.ts'
 
 /** Returns the result or the error. */

@@ -4,8 +4,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import type { StateMachine } from '../../../../member/src/apply/state-machine.ts'
-import { FirstLevel } from '../../../../member/src/node/cluster/first-level.ts'
+import type { StateMachine } from '../../../../member/src/store/apply/state-machine.ts'
+import { FirstLevel } from '../../../../member/src/store/node/cluster/first-level.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const RETRY_MS = 1000

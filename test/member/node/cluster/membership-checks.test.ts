@@ -7,7 +7,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import {
   Membership,
   type MembershipChange,
-} from '../../../../member/src/node/cluster/membership.ts'
+} from '../../../../member/src/store/node/cluster/membership.ts'
 import type { ConfChange, MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { watch } from '../../../support/member-cluster.ts'

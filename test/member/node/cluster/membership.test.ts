@@ -3,11 +3,11 @@
 // faults.
 
 import { expect, test } from 'vitest'
-import { memberIdOf } from '../../../../member/src/node/identity.ts'
+import { memberIdOf } from '../../../../member/src/store/node/identity.ts'
 import type {
   MembershipChange,
   MembershipResult,
-} from '../../../../member/src/node/cluster/membership.ts'
+} from '../../../../member/src/store/node/cluster/membership.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { HEARTBEAT_MS, type Host, MemberCluster, put } from '../../../support/member-cluster.ts'
 

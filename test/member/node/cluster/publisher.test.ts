@@ -3,8 +3,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import type { MemberRecord } from '../../../../member/src/apply/state-machine.ts'
-import { Publisher } from '../../../../member/src/node/cluster/publisher.ts'
+import type { MemberRecord } from '../../../../member/src/store/apply/state-machine.ts'
+import { Publisher } from '../../../../member/src/store/node/cluster/publisher.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 

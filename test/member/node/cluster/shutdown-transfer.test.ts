@@ -4,8 +4,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { transferBeforeStop } from '../../../../member/src/node/cluster/shutdown-transfer.ts'
-import { LeaderWatch } from '../../../../member/src/node/cluster/leader-watch.ts'
+import { transferBeforeStop } from '../../../../member/src/store/node/cluster/shutdown-transfer.ts'
+import { LeaderWatch } from '../../../../member/src/store/node/cluster/leader-watch.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 

@@ -2,9 +2,13 @@
 
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import { LogHold } from '../../../../member/src/node/feed/log-hold.ts'
-import { checksumOf, type LogPage, type LogRequest } from '../../../../member/src/node/log-page.ts'
-import type { NodeSettings } from '../../../../member/src/node/settings.ts'
+import { LogHold } from '../../../../member/src/store/node/feed/log-hold.ts'
+import {
+  checksumOf,
+  type LogPage,
+  type LogRequest,
+} from '../../../../member/src/store/node/log-page.ts'
+import type { NodeSettings } from '../../../../member/src/store/node/settings.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
 import { entries, openLog, saveEach, settle } from '../../../support/log-harness.ts'
 import {

@@ -2,11 +2,11 @@
 // by its own entry, and the log's tail in memory is bounded.
 
 import { expect, test } from 'vitest'
-import { encodeRequest, type RequestBody } from '../../../../member/src/apply/request.ts'
-import { type ApplyResult, StateMachine } from '../../../../member/src/apply/state-machine.ts'
-import { Applier } from '../../../../member/src/node/loop/applier.ts'
-import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
-import { Reads } from '../../../../member/src/node/requests/reads.ts'
+import { encodeRequest, type RequestBody } from '../../../../member/src/store/apply/request.ts'
+import { type ApplyResult, StateMachine } from '../../../../member/src/store/apply/state-machine.ts'
+import { Applier } from '../../../../member/src/store/node/loop/applier.ts'
+import { Proposals } from '../../../../member/src/store/node/requests/proposals.ts'
+import { Reads } from '../../../../member/src/store/node/requests/reads.ts'
 import type { Entry, MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 

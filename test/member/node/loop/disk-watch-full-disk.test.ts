@@ -3,7 +3,7 @@
 // Segments are small, so that the preallocated space is soon used up.
 
 import { describe, expect, test } from 'vitest'
-import { memberIdOf } from '../../../../member/src/node/identity.ts'
+import { memberIdOf } from '../../../../member/src/store/node/identity.ts'
 import {
   ELECTION_MS,
   HEARTBEAT_MS,

@@ -2,11 +2,11 @@
 // voter with a better disk (docs/testing.md, F27, F33).
 
 import { expect, test } from 'vitest'
-import { DiskWatch } from '../../../../member/src/node/loop/disk-watch.ts'
-import type { Persister } from '../../../../member/src/node/loop/persister.ts'
-import { bestSuccessor } from '../../../../member/src/node/cluster/successor.ts'
-import type { RawNode } from '../../../../member/src/raft/raw-node.ts'
-import type { PeerProgress, Ready } from '../../../../member/src/raft/ready.ts'
+import { DiskWatch } from '../../../../member/src/store/node/loop/disk-watch.ts'
+import type { Persister } from '../../../../member/src/store/node/loop/persister.ts'
+import { bestSuccessor } from '../../../../member/src/store/node/cluster/successor.ts'
+import type { RawNode } from '../../../../member/src/store/raft/raw-node.ts'
+import type { PeerProgress, Ready } from '../../../../member/src/store/raft/ready.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 
 const [SELF, A, B, LEARNER] = ['0', 'a', 'b', 'c'] as [MemberId, MemberId, MemberId, MemberId]

@@ -3,9 +3,9 @@
 
 import { expect, test } from 'vitest'
 import { errorOf } from '../../../../member/src/client/failures.ts'
-import { failureStatus } from '../../../../member/src/etcd-api/error-map.ts'
-import { CODES } from '../../../../member/src/grpc/status.ts'
-import { MemberHost } from '../../../../member/src/node/host.ts'
+import { failureStatus } from '../../../../member/src/server/etcd-api/error-map.ts'
+import { CODES } from '../../../../member/src/net/grpc/status.ts'
+import { MemberHost } from '../../../../member/src/store/node/host.ts'
 import { warnOfLine } from '../../../../member/src/sdk/embed/unmanaged/log-warnings.ts'
 import {
   ELECTION_MS,

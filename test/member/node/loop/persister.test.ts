@@ -9,9 +9,9 @@ import {
   type LogWriter,
   merge,
   Persister,
-} from '../../../../member/src/node/loop/persister.ts'
+} from '../../../../member/src/store/node/loop/persister.ts'
 import type { PeerMessage } from '../../../../member/src/wire/raft-message.ts'
-import type { Ready } from '../../../../member/src/raft/ready.ts'
+import type { Ready } from '../../../../member/src/store/raft/ready.ts'
 import type { Entry } from '../../../../member/src/wire/raft-types.ts'
 import { entry, hardState, LogModel, MEMBER, snapshotAt } from '../../../support/log-harness.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'

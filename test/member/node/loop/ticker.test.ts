@@ -2,7 +2,7 @@
 // (docs/testing.md, F6, F7).
 
 import { expect, test } from 'vitest'
-import { Ticker } from '../../../../member/src/node/loop/ticker.ts'
+import { Ticker } from '../../../../member/src/store/node/loop/ticker.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const TICK_MS = 10

@@ -8,9 +8,9 @@ import {
   type RequestBody,
   requestIn,
   type TxnBody,
-} from '../../../../member/src/apply/request.ts'
-import type { TxnRequest } from '../../../../member/src/mvcc/store.ts'
-import { Keys } from '../../../../member/src/node/requests/keys.ts'
+} from '../../../../member/src/store/apply/request.ts'
+import type { TxnRequest } from '../../../../member/src/store/mvcc/store.ts'
+import { Keys } from '../../../../member/src/store/node/requests/keys.ts'
 import { type Host, MemberCluster, valueAt, watch } from '../../../support/member-cluster.ts'
 import { ORIGIN, randomBody } from '../../apply/random-requests.ts'
 

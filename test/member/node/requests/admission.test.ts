@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from 'vitest'
 import type { AdmissionLimits } from '../../../../member/src/config/limits.ts'
-import { Admission, type NotBegun } from '../../../../member/src/node/requests/admission.ts'
+import { Admission, type NotBegun } from '../../../../member/src/store/node/requests/admission.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const LIMITS: AdmissionLimits = {

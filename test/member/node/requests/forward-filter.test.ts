@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
-import { ForwardFilter } from '../../../../member/src/node/requests/forward-filter.ts'
+import { ForwardFilter } from '../../../../member/src/store/node/requests/forward-filter.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 
 const PEER = '0000000000000002' as MemberId

@@ -2,9 +2,9 @@
 // follow.
 
 import { expect, test } from 'vitest'
-import { Store } from '../../../../member/src/mvcc/store.ts'
-import { Keys } from '../../../../member/src/node/requests/keys.ts'
-import type { ServingMember } from '../../../../member/src/node/facade.ts'
+import { Store } from '../../../../member/src/store/mvcc/store.ts'
+import { Keys } from '../../../../member/src/store/node/requests/keys.ts'
+import type { ServingMember } from '../../../../member/src/store/node/facade.ts'
 import { openAccess } from '../../../support/open-access.ts'
 
 const VALUE = new Uint8Array(1_500_000)

@@ -3,12 +3,12 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Store } from '../../../../member/src/mvcc/store.ts'
-import type { KeyChange, KeyWatch } from '../../../../member/src/node/key-node.ts'
-import { Keys } from '../../../../member/src/node/requests/keys.ts'
-import type { ServingMember } from '../../../../member/src/node/facade.ts'
+import { Store } from '../../../../member/src/store/mvcc/store.ts'
+import type { KeyChange, KeyWatch } from '../../../../member/src/store/node/key-node.ts'
+import { Keys } from '../../../../member/src/store/node/requests/keys.ts'
+import type { ServingMember } from '../../../../member/src/store/node/facade.ts'
 import { openAccess } from '../../../support/open-access.ts'
-import { Watching } from '../../../../member/src/node/requests/watching.ts'
+import { Watching } from '../../../../member/src/store/node/requests/watching.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 function scene() {

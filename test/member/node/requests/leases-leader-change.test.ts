@@ -1,7 +1,7 @@
 // Leases expire under any leader, whether it got them from its log at startup or from a snapshot.
 
 import { expect, test } from 'vitest'
-import type { ApplyResult } from '../../../../member/src/apply/state-machine.ts'
+import type { ApplyResult } from '../../../../member/src/store/apply/state-machine.ts'
 import { type Host, MemberCluster, put, watch } from '../../../support/member-cluster.ts'
 
 const LEASE = '00000000000000aa'

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
+import { Proposals } from '../../../../member/src/store/node/requests/proposals.ts'
 import { countHeld } from '../../../support/garbage.ts'
 
 class ManualClock implements Clock {

@@ -2,12 +2,12 @@
 
 import { describe, expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { RequestBody } from '../../../../member/src/apply/request.ts'
-import { StateMachineRestorer } from '../../../../member/src/apply/state-restorer.ts'
-import type { Caller } from '../../../../member/src/auth/auth-store.ts'
-import { atOnce } from '../../../../member/src/mvcc/store.ts'
-import { hashState } from '../../../../member/src/node/state-check/state-hash.ts'
-import type { NodeSettings } from '../../../../member/src/node/settings.ts'
+import type { RequestBody } from '../../../../member/src/store/apply/request.ts'
+import { StateMachineRestorer } from '../../../../member/src/store/apply/state-restorer.ts'
+import type { Caller } from '../../../../member/src/store/auth/auth-store.ts'
+import { atOnce } from '../../../../member/src/store/mvcc/store.ts'
+import { hashState } from '../../../../member/src/store/node/state-check/state-hash.ts'
+import type { NodeSettings } from '../../../../member/src/store/node/settings.ts'
 import { type Host, MemberCluster, watch } from '../../../support/member-cluster.ts'
 
 const QUOTA = 200_000

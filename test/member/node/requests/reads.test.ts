@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { Reads } from '../../../../member/src/node/requests/reads.ts'
+import { Reads } from '../../../../member/src/store/node/requests/reads.ts'
 import { countHeld } from '../../../support/garbage.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 

@@ -2,12 +2,12 @@
 // applied (guarantee 4).
 
 import { expect, test } from 'vitest'
-import type { ApplyResult } from '../../../../member/src/apply/state-machine.ts'
-import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
-import { RequestForwarder } from '../../../../member/src/node/requests/request-forwarder.ts'
-import type { RawNode } from '../../../../member/src/raft/raw-node.ts'
+import type { ApplyResult } from '../../../../member/src/store/apply/state-machine.ts'
+import { Proposals } from '../../../../member/src/store/node/requests/proposals.ts'
+import { RequestForwarder } from '../../../../member/src/store/node/requests/request-forwarder.ts'
+import type { RawNode } from '../../../../member/src/store/raft/raw-node.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
-import type { Forward, NodeMessage } from '../../../../member/src/transport/transport.ts'
+import type { Forward, NodeMessage } from '../../../../member/src/store/transport/transport.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const [LEADER, PEER] = ['0000000000000001', '0000000000000002'] as [MemberId, MemberId]

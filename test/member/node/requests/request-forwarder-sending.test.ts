@@ -5,12 +5,12 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { RaftbaseError } from '../../../../lib/errors.ts'
-import type { ApplyResult } from '../../../../member/src/apply/state-machine.ts'
-import { Proposals } from '../../../../member/src/node/requests/proposals.ts'
-import { RequestForwarder } from '../../../../member/src/node/requests/request-forwarder.ts'
-import type { ProposeResult } from '../../../../member/src/raft/ready.ts'
+import type { ApplyResult } from '../../../../member/src/store/apply/state-machine.ts'
+import { Proposals } from '../../../../member/src/store/node/requests/proposals.ts'
+import { RequestForwarder } from '../../../../member/src/store/node/requests/request-forwarder.ts'
+import type { ProposeResult } from '../../../../member/src/store/raft/ready.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
-import type { Forward } from '../../../../member/src/transport/transport.ts'
+import type { Forward } from '../../../../member/src/store/transport/transport.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const [SELF, OTHER] = ['0000000000000001', '0000000000000002'] as [MemberId, MemberId]

@@ -1,9 +1,9 @@
 // Which requests are too large for a cluster, and the errors for them.
 
 import { expect, test } from 'vitest'
-import type { MemberRecord } from '../../../../member/src/apply/request.ts'
+import type { MemberRecord } from '../../../../member/src/store/apply/request.ts'
 import { REQUEST_BYTES_MAX } from '../../../../member/src/config/limits.ts'
-import { whyTooLarge } from '../../../../member/src/node/requests/request-size.ts'
+import { whyTooLarge } from '../../../../member/src/store/node/requests/request-size.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 
 const SETTINGS = { requestBytesMax: REQUEST_BYTES_MAX, requestOverheadBytes: 1024 }

@@ -3,7 +3,7 @@
 // (docs/architecture.md, guarantee 4; docs/decisions/consensus.md#0009).
 
 import { describe, expect, test } from 'vitest'
-import type { Forward } from '../../../../member/src/transport/transport.ts'
+import type { Forward } from '../../../../member/src/store/transport/transport.ts'
 import {
   ELECTION_MS,
   HEARTBEAT_MS,

@@ -2,9 +2,9 @@
 // work, covers one state, finishes in time or fails, and never blocks the next request.
 
 import { expect, test } from 'vitest'
-import type { StateMachine } from '../../../../member/src/apply/state-machine.ts'
-import { Store } from '../../../../member/src/mvcc/store.ts'
-import { Exporter } from '../../../../member/src/node/snapshots/exporter.ts'
+import type { StateMachine } from '../../../../member/src/store/apply/state-machine.ts'
+import { Store } from '../../../../member/src/store/mvcc/store.ts'
+import { Exporter } from '../../../../member/src/store/node/snapshots/exporter.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 /** This is more than is hashed in one step. */

@@ -2,9 +2,9 @@
 // run at a time, and they end with the member (docs/testing.md, F54, X5).
 
 import { expect, test } from 'vitest'
-import type { SnapshotExport } from '../../../../member/src/node/types.ts'
-import { SnapshotBuilder } from '../../../../member/src/node/snapshots/restore.ts'
-import { PortableSnapshotDecoder } from '../../../../member/src/wal/portable-snapshot.ts'
+import type { SnapshotExport } from '../../../../member/src/store/node/types.ts'
+import { SnapshotBuilder } from '../../../../member/src/store/node/snapshots/restore.ts'
+import { PortableSnapshotDecoder } from '../../../../member/src/store/wal/portable-snapshot.ts'
 import { type Host, MemberCluster, put, watch } from '../../../support/member-cluster.ts'
 
 const OPTIONS = { timeoutMs: 5000 }

@@ -4,16 +4,16 @@
 
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
-import { identityOf } from '../../../../member/src/node/identity.ts'
-import { openDataDirectory } from '../../../../member/src/node/start/data-directory.ts'
+import { identityOf } from '../../../../member/src/store/node/identity.ts'
+import { openDataDirectory } from '../../../../member/src/store/node/start/data-directory.ts'
 import {
   loadSnapshot,
   restoreDirectory,
   type RestoredMember,
   type RestoreOptions,
-} from '../../../../member/src/node/snapshots/restore.ts'
-import { sealSnapshot } from '../../../../member/src/wal/portable-snapshot.ts'
-import { encodeSnapshotStream } from '../../../../member/src/wal/snapshot-file.ts'
+} from '../../../../member/src/store/node/snapshots/restore.ts'
+import { sealSnapshot } from '../../../../member/src/store/wal/portable-snapshot.ts'
+import { encodeSnapshotStream } from '../../../../member/src/store/wal/snapshot-file.ts'
 import {
   isChange,
   MemoryFileSystem,

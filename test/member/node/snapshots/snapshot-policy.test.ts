@@ -1,7 +1,7 @@
 // When a member writes a snapshot. Sizes are in MiB.
 
 import { expect, test } from 'vitest'
-import { isSnapshotDue } from '../../../../member/src/node/snapshots/snapshot-policy.ts'
+import { isSnapshotDue } from '../../../../member/src/store/node/snapshots/snapshot-policy.ts'
 
 const MIB = 1024 * 1024
 

@@ -6,13 +6,16 @@ import { setImmediate } from 'node:timers/promises'
 import { beforeEach, expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import { encodeRequest } from '../../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../../member/src/apply/state-machine.ts'
-import { Snapshotter } from '../../../../member/src/node/snapshots/snapshotter.ts'
+import { encodeRequest } from '../../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../../member/src/store/apply/state-machine.ts'
+import { Snapshotter } from '../../../../member/src/store/node/snapshots/snapshotter.ts'
 import type { MsgSnap } from '../../../../member/src/wire/raft-message.ts'
 import type { MemberId, SnapshotMeta } from '../../../../member/src/wire/raft-types.ts'
-import type { Transport } from '../../../../member/src/transport/transport.ts'
-import { encodeSnapshotStream, SnapshotStore } from '../../../../member/src/wal/snapshot-file.ts'
+import type { Transport } from '../../../../member/src/store/transport/transport.ts'
+import {
+  encodeSnapshotStream,
+  SnapshotStore,
+} from '../../../../member/src/store/wal/snapshot-file.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
 

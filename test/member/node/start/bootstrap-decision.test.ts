@@ -6,10 +6,10 @@ import { expect, test } from 'vitest'
 import {
   decideBootstrap,
   type PeerKnowledge,
-} from '../../../../member/src/node/start/bootstrap-decision.ts'
+} from '../../../../member/src/store/node/start/bootstrap-decision.ts'
 import { eventually } from '../../../support/eventually.ts'
-import type { MemberHost } from '../../../../member/src/node/host.ts'
-import { memberIdOf } from '../../../../member/src/node/identity.ts'
+import type { MemberHost } from '../../../../member/src/store/node/host.ts'
+import { memberIdOf } from '../../../../member/src/store/node/identity.ts'
 import type { DiskCluster, DiskHost } from '../../../support/member-cluster.ts'
 import { managedCluster } from '../../../support/managed-cluster.ts'
 

@@ -4,16 +4,16 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { BootstrapGate } from '../../../../member/src/node/start/bootstrap-gate.ts'
+import { BootstrapGate } from '../../../../member/src/store/node/start/bootstrap-gate.ts'
 import type {
   InitialPeer,
   PeerKnowledge,
-} from '../../../../member/src/node/start/bootstrap-decision.ts'
-import { identityOf, memberIdOf } from '../../../../member/src/node/identity.ts'
-import type { MemberOptions } from '../../../../member/src/node/member-options.ts'
-import { Ticker } from '../../../../member/src/node/loop/ticker.ts'
+} from '../../../../member/src/store/node/start/bootstrap-decision.ts'
+import { identityOf, memberIdOf } from '../../../../member/src/store/node/identity.ts'
+import type { MemberOptions } from '../../../../member/src/store/node/member-options.ts'
+import { Ticker } from '../../../../member/src/store/node/loop/ticker.ts'
 import type { MsgVote, PeerMessage } from '../../../../member/src/wire/raft-message.ts'
-import type { TransportHandler } from '../../../../member/src/transport/transport.ts'
+import type { TransportHandler } from '../../../../member/src/store/transport/transport.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const TOKEN = 'gate'

@@ -3,12 +3,12 @@
 
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import type { DataDirectory } from '../../../../member/src/node/start/data-directory.ts'
-import { DirectoryIds } from '../../../../member/src/node/start/directory-ids.ts'
-import { recordIdentity } from '../../../../member/src/node/start/recovery.ts'
+import type { DataDirectory } from '../../../../member/src/store/node/start/data-directory.ts'
+import { DirectoryIds } from '../../../../member/src/store/node/start/directory-ids.ts'
+import { recordIdentity } from '../../../../member/src/store/node/start/recovery.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
-import { readDirectoryIds, writeDirectoryIds } from '../../../../member/src/wal/metadata.ts'
+import { readDirectoryIds, writeDirectoryIds } from '../../../../member/src/store/wal/metadata.ts'
 
 const ROOT = '/data'
 const PEER = '00000000000000aa' as MemberId

@@ -3,13 +3,16 @@
 
 import { describe, expect, test } from 'vitest'
 import { unnamedIdOf } from '../../../../lib/contracts/identity.ts'
-import { memberIdOf } from '../../../../member/src/node/identity.ts'
+import { memberIdOf } from '../../../../member/src/store/node/identity.ts'
 import {
   type FoundCluster,
   type JoinPlan,
   planJoin,
-} from '../../../../member/src/node/start/join-plan.ts'
-import { BASE_START, type ConfiguredStart } from '../../../../member/src/node/start/start-plan.ts'
+} from '../../../../member/src/store/node/start/join-plan.ts'
+import {
+  BASE_START,
+  type ConfiguredStart,
+} from '../../../../member/src/store/node/start/start-plan.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 
 const TOKEN = 'demo'

@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import { clusterIdOf } from '../../../../lib/contracts/identity.ts'
-import { MembershipSource } from '../../../../member/src/node/start/membership-source.ts'
+import { MembershipSource } from '../../../../member/src/store/node/start/membership-source.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 
 const PEER_URL = 'http://n1:2380'

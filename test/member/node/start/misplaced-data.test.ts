@@ -2,7 +2,7 @@
 // are.
 
 import { expect, test } from 'vitest'
-import { refuseMisplaced } from '../../../../member/src/node/start/misplaced-data.ts'
+import { refuseMisplaced } from '../../../../member/src/store/node/start/misplaced-data.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
 

@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
-import { PackedEntries } from '../../../../member/src/node/start/packed-entries.ts'
+import { PackedEntries } from '../../../../member/src/store/node/start/packed-entries.ts'
 import type { Entry } from '../../../../member/src/wire/raft-types.ts'
 import { memberId } from '../../raft/cluster.ts'
 
@@ -91,7 +91,7 @@ test('any number of entries passes through a few blocks of memory', () => {
 })
 
 const PACKED_ENTRIES = new URL(
-  '../../../../member/src/node/start/packed-entries.ts',
+  '../../../../member/src/store/node/start/packed-entries.ts',
   import.meta.url,
 ).href
 

@@ -7,16 +7,16 @@ import { systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { SeededPrng } from '../../../../lib/prng.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import { LockedDirectory } from '../../../../member/src/node/start/data-directory.ts'
-import { recover } from '../../../../member/src/node/start/recovery.ts'
-import { identityOf } from '../../../../member/src/node/identity.ts'
+import { LockedDirectory } from '../../../../member/src/store/node/start/data-directory.ts'
+import { recover } from '../../../../member/src/store/node/start/recovery.ts'
+import { identityOf } from '../../../../member/src/store/node/identity.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
-import { markCopy } from '../../../../member/src/wal/metadata.ts'
-import { SnapshotStore } from '../../../../member/src/wal/snapshot-file.ts'
+import { markCopy } from '../../../../member/src/store/wal/metadata.ts'
+import { SnapshotStore } from '../../../../member/src/store/wal/snapshot-file.ts'
 import {
   END_PAYLOAD_BYTES,
   FRAME_HEADER_BYTES,
-} from '../../../../member/src/wal/snapshot-stream.ts'
+} from '../../../../member/src/store/wal/snapshot-stream.ts'
 import { defaultSettings } from '../../../support/member-cluster.ts'
 import { stateOf } from '../../../support/snapshot-files.ts'
 

@@ -4,9 +4,9 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
-import { encodeRequest } from '../../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../../member/src/apply/state-machine.ts'
-import { ReplayedTail } from '../../../../member/src/node/start/replayed-tail.ts'
+import { encodeRequest } from '../../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../../member/src/store/apply/state-machine.ts'
+import { ReplayedTail } from '../../../../member/src/store/node/start/replayed-tail.ts'
 import type { Entry } from '../../../../member/src/wire/raft-types.ts'
 import { hardState, LogModel, MEMBER, snapshotAt } from '../../../support/log-harness.ts'
 

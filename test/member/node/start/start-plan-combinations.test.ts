@@ -3,17 +3,17 @@
 
 import { describe, expect, test } from 'vitest'
 import { clusterIdOf, DEFAULT_TOKEN, unnamedIdOf } from '../../../../lib/contracts/identity.ts'
-import { StateMachine } from '../../../../member/src/apply/state-machine.ts'
-import { identityOf } from '../../../../member/src/node/identity.ts'
-import { isMembersOwn } from '../../../../member/src/node/snapshots/restore.ts'
+import { StateMachine } from '../../../../member/src/store/apply/state-machine.ts'
+import { identityOf } from '../../../../member/src/store/node/identity.ts'
+import { isMembersOwn } from '../../../../member/src/store/node/snapshots/restore.ts'
 import {
   describeCluster,
   type FoundCluster,
   planJoin,
-} from '../../../../member/src/node/start/join-plan.ts'
-import { refuseMisplaced } from '../../../../member/src/node/start/misplaced-data.ts'
-import { initialMembershipOf } from '../../../../member/src/node/start/recovery.ts'
-import { ReplayedTail } from '../../../../member/src/node/start/replayed-tail.ts'
+} from '../../../../member/src/store/node/start/join-plan.ts'
+import { refuseMisplaced } from '../../../../member/src/store/node/start/misplaced-data.ts'
+import { initialMembershipOf } from '../../../../member/src/store/node/start/recovery.ts'
+import { ReplayedTail } from '../../../../member/src/store/node/start/replayed-tail.ts'
 import {
   BASE_START,
   type ConfiguredStart,
@@ -21,7 +21,7 @@ import {
   membersOf,
   planStart,
   type StartPlan,
-} from '../../../../member/src/node/start/start-plan.ts'
+} from '../../../../member/src/store/node/start/start-plan.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import {
   METADATA_FILE,
@@ -29,7 +29,7 @@ import {
   RESTORING_FILE,
   writeMetadata,
   writeTombstone,
-} from '../../../../member/src/wal/metadata.ts'
+} from '../../../../member/src/store/wal/metadata.ts'
 import { MemoryFileSystem } from '../../../../member/src/simulator/environment/memory-file-system.ts'
 
 const TOKEN = 'cases'

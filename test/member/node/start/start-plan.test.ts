@@ -7,14 +7,18 @@ import type {
   MembershipDocument,
   MembershipEntry,
 } from '../../../../lib/contracts/membership-file.ts'
-import { type Identity, identityOf, memberIdOf } from '../../../../member/src/node/identity.ts'
+import {
+  type Identity,
+  identityOf,
+  memberIdOf,
+} from '../../../../member/src/store/node/identity.ts'
 import {
   BASE_START,
   type ConfiguredStart,
   type FoundDirectory,
   planStart,
   type StartPlan,
-} from '../../../../member/src/node/start/start-plan.ts'
+} from '../../../../member/src/store/node/start/start-plan.ts'
 
 const TOKEN = 't'
 const INITIAL_MEMBERS = ['a', 'b', 'c'].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }))

@@ -8,19 +8,22 @@ import { hasCode } from '../../../../lib/errors.ts'
 import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import { SeededPrng } from '../../../../lib/prng.ts'
-import { encodeRequest } from '../../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../../member/src/apply/state-machine.ts'
-import { MemberHost } from '../../../../member/src/node/host.ts'
-import { identityOf, memberIdOf } from '../../../../member/src/node/identity.ts'
-import { LockedDirectory } from '../../../../member/src/node/start/data-directory.ts'
-import { MembershipSource } from '../../../../member/src/node/start/membership-source.ts'
-import { initialMembershipOf, recover } from '../../../../member/src/node/start/recovery.ts'
-import { Starter } from '../../../../member/src/node/start/starter.ts'
-import { RECOVERY_REVISION_RAISE, Survivor } from '../../../../member/src/node/start/survivor.ts'
+import { encodeRequest } from '../../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../../member/src/store/apply/state-machine.ts'
+import { MemberHost } from '../../../../member/src/store/node/host.ts'
+import { identityOf, memberIdOf } from '../../../../member/src/store/node/identity.ts'
+import { LockedDirectory } from '../../../../member/src/store/node/start/data-directory.ts'
+import { MembershipSource } from '../../../../member/src/store/node/start/membership-source.ts'
+import { initialMembershipOf, recover } from '../../../../member/src/store/node/start/recovery.ts'
+import { Starter } from '../../../../member/src/store/node/start/starter.ts'
+import {
+  RECOVERY_REVISION_RAISE,
+  Survivor,
+} from '../../../../member/src/store/node/start/survivor.ts'
 import type { Entry } from '../../../../member/src/wire/raft-types.ts'
-import { writeMetadata } from '../../../../member/src/wal/metadata.ts'
-import { SnapshotStore } from '../../../../member/src/wal/snapshot-file.ts'
-import { Wal } from '../../../../member/src/wal/wal.ts'
+import { writeMetadata } from '../../../../member/src/store/wal/metadata.ts'
+import { SnapshotStore } from '../../../../member/src/store/wal/snapshot-file.ts'
+import { Wal } from '../../../../member/src/store/wal/wal.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { defaultSettings } from '../../../support/member-cluster.ts'
 import {
@@ -29,7 +32,7 @@ import {
   MemoryFileSystem,
   SimulatedCrash,
 } from '../../../../member/src/simulator/environment/memory-file-system.ts'
-import { BASE_START } from '../../../../member/src/node/start/start-plan.ts'
+import { BASE_START } from '../../../../member/src/store/node/start/start-plan.ts'
 
 const [DIRECTORY, TOKEN] = ['/data', 'survivor']
 const NAMES = ['a', 'b', 'c']

@@ -3,17 +3,17 @@
 
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
-import { encodeRequest, type RequestBody } from '../../../../member/src/apply/request.ts'
-import { StateMachine } from '../../../../member/src/apply/state-machine.ts'
-import { StateMachineRestorer } from '../../../../member/src/apply/state-restorer.ts'
-import { State } from '../../../../member/src/mvcc/state.ts'
-import { type Slices, Store } from '../../../../member/src/mvcc/store.ts'
-import { initialMembershipOf } from '../../../../member/src/node/start/recovery.ts'
-import { HashJob } from '../../../../member/src/node/state-check/hash-job.ts'
+import { encodeRequest, type RequestBody } from '../../../../member/src/store/apply/request.ts'
+import { StateMachine } from '../../../../member/src/store/apply/state-machine.ts'
+import { StateMachineRestorer } from '../../../../member/src/store/apply/state-restorer.ts'
+import { State } from '../../../../member/src/store/mvcc/state.ts'
+import { type Slices, Store } from '../../../../member/src/store/mvcc/store.ts'
+import { initialMembershipOf } from '../../../../member/src/store/node/start/recovery.ts'
+import { HashJob } from '../../../../member/src/store/node/state-check/hash-job.ts'
 import {
   hashState,
   STATE_HASH_VERSION,
-} from '../../../../member/src/node/state-check/state-hash.ts'
+} from '../../../../member/src/store/node/state-check/state-hash.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { ORIGIN, randomBody } from '../../apply/random-requests.ts'
 

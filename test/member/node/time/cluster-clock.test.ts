@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
-import { ClusterClock } from '../../../../member/src/node/time/cluster-clock.ts'
+import { ClusterClock } from '../../../../member/src/store/node/time/cluster-clock.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { stateOf } from '../../../support/snapshot-files.ts'
 

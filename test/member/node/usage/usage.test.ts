@@ -2,11 +2,11 @@
 
 import { expect, test, vi } from 'vitest'
 import { Registry } from '../../../../lib/telemetry/metrics.ts'
-import { registerCallMetrics } from '../../../../member/src/etcd-api/call-metrics.ts'
-import { atOnce } from '../../../../member/src/mvcc/slices.ts'
-import { LoadSampler } from '../../../../member/src/node/usage/load-sampler.ts'
-import { SlowRequests } from '../../../../member/src/node/usage/slow-requests.ts'
-import { busiestPrefixes } from '../../../../member/src/node/usage/usage.ts'
+import { registerCallMetrics } from '../../../../member/src/server/etcd-api/call-metrics.ts'
+import { atOnce } from '../../../../member/src/store/mvcc/slices.ts'
+import { LoadSampler } from '../../../../member/src/store/node/usage/load-sampler.ts'
+import { SlowRequests } from '../../../../member/src/store/node/usage/slow-requests.ts'
+import { busiestPrefixes } from '../../../../member/src/store/node/usage/usage.ts'
 
 function fakeClock() {
   const clock = { nowMs: 0, monotonicMs: (): number => clock.nowMs, wallMs: () => 0 }

@@ -1,8 +1,8 @@
 // Tests how long an adapter's calls take during and after an outage, and what is reported.
 
 import { expect, test } from 'vitest'
-import { NO_LEADER } from '../../../../member/src/etcd-api/error-map.ts'
-import { status } from '../../../../member/src/grpc/status.ts'
+import { NO_LEADER } from '../../../../member/src/server/etcd-api/error-map.ts'
+import { status } from '../../../../member/src/net/grpc/status.ts'
 import { CircuitBreaker } from '../../../../member/src/sdk/adapters/circuit-breaker.ts'
 import { LOST, outcomeOf, Program } from '../program.ts'
 

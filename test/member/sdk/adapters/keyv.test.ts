@@ -5,7 +5,7 @@ import { createCache } from 'cache-manager'
 import { Keyv as Keyv5, type KeyvStoreAdapter } from 'keyv'
 import { Keyv as Keyv6 } from 'keyv6'
 import { describe, expect, test } from 'vitest'
-import { status } from '../../../../member/src/grpc/status.ts'
+import { status } from '../../../../member/src/net/grpc/status.ts'
 import { KeyvRaftbase } from '../../../../member/src/sdk/adapters/keyv/keyv.ts'
 import { collectWarnings, FailingProgram } from './support/failing-program.ts'
 

@@ -9,7 +9,7 @@ import { fastify, type FastifyInstance } from 'fastify'
 import { RateLimiterMemory, RateLimiterRes, RateLimiterUnion } from 'rate-limiter-flexible'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { MEMBER_REMOVED } from '../../../../member/src/client/failures.ts'
-import { status } from '../../../../member/src/grpc/status.ts'
+import { status } from '../../../../member/src/net/grpc/status.ts'
 import {
   type ExpressRateLimitOptions,
   ExpressRateLimitStore,

@@ -12,8 +12,8 @@ import {
   startMember,
 } from '../../../../member/src/sdk/index.ts'
 import { Deadline, removeById } from '../../../../member/src/sdk/membership.ts'
-import { loadSnapshot } from '../../../../member/src/node/snapshots/restore.ts'
-import { DiskFileSystem } from '../../../../member/src/wal/disk.ts'
+import { loadSnapshot } from '../../../../member/src/store/node/snapshots/restore.ts'
+import { DiskFileSystem } from '../../../../member/src/store/wal/disk.ts'
 import { testCa, leaf } from '../../../support/certificates.ts'
 import { freePorts } from '../../../support/free-ports.ts'
 import { ROOT_LOGIN, UserAdmin } from '../../../support/user-admin.ts'

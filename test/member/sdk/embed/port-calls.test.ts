@@ -3,8 +3,8 @@
 import { expect, test } from 'vitest'
 import { PortCalls } from '../../../../member/src/sdk/embed/port-calls.ts'
 import type { FromMember } from '../../../../member/src/sdk/embed/port-messages.ts'
-import type { Call, CallHandler } from '../../../../member/src/grpc/connection.ts'
-import { PREFIX_BYTES } from '../../../../member/src/grpc/message-reader.ts'
+import type { Call, CallHandler } from '../../../../member/src/net/grpc/connection.ts'
+import { PREFIX_BYTES } from '../../../../member/src/net/grpc/message-reader.ts'
 
 test.each(['message', 'halfClosed', 'ready', 'closed'] as const)(
   'an error in a handler (%s) ends only its call, and is logged',

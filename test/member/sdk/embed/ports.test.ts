@@ -15,9 +15,9 @@ import {
   serializeError,
   deserializeError,
 } from '../../../../member/src/sdk/embed/serialized-error.ts'
-import type { Call, CallHandler } from '../../../../member/src/grpc/connection.ts'
-import { PREFIX_BYTES } from '../../../../member/src/grpc/message-reader.ts'
-import { CODES, OK, status as statusOf } from '../../../../member/src/grpc/status.ts'
+import type { Call, CallHandler } from '../../../../member/src/net/grpc/connection.ts'
+import { PREFIX_BYTES } from '../../../../member/src/net/grpc/message-reader.ts'
+import { CODES, OK, status as statusOf } from '../../../../member/src/net/grpc/status.ts'
 import { countHeld } from '../../../support/garbage.ts'
 
 const REFUSED = statusOf('invalidArgument', 'no')

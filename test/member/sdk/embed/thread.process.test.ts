@@ -12,7 +12,7 @@ import {
   serializeError,
   deserializeError,
 } from '../../../../member/src/sdk/embed/serialized-error.ts'
-import { withoutPreloads } from '../../../../member/src/start-thread.ts'
+import { withoutPreloads } from '../../../../member/src/server/start-thread.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { settingsOf } from './support/embedded.ts'
 

@@ -9,7 +9,7 @@ import { Http2Channel } from '../../../../member/src/client/http2-channel.ts'
 import { Keys } from '../../../../member/src/sdk/keys.ts'
 import { Machine } from '../../../../member/src/sdk/machine/machine.ts'
 import { startMember } from '../../../../member/src/sdk/index.ts'
-import { status } from '../../../../member/src/grpc/status.ts'
+import { status } from '../../../../member/src/net/grpc/status.ts'
 import { settingsOf } from '../embed/support/embedded.ts'
 
 const SUM = {

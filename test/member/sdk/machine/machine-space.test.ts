@@ -1,7 +1,7 @@
 // A machine runs in bounded space, whatever the limits of its members are.
 
 import { expect, test } from 'vitest'
-import { PREFIXES_BYTES_MAX } from '../../../../member/src/mvcc/store.ts'
+import { PREFIXES_BYTES_MAX } from '../../../../member/src/store/mvcc/store.ts'
 import { Machine } from '../../../../member/src/sdk/machine/machine.ts'
 import { encodeTrimHistoryRequest } from '../../../../member/src/wire/machines.gen.ts'
 import { ApplyingMember } from '../../etcd-api/applying-member.ts'

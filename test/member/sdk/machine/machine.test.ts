@@ -6,7 +6,7 @@ import { SeededPrng } from '../../../../lib/prng.ts'
 import type { MachineDefinition } from '../../../../member/src/sdk/machine/definition.ts'
 import { Machine } from '../../../../member/src/sdk/machine/machine.ts'
 import { MissingMachines } from '../../../../member/src/sdk/embed/missing-machines.ts'
-import { FAILURE } from '../../../../member/src/grpc/status.ts'
+import { FAILURE } from '../../../../member/src/net/grpc/status.ts'
 import { ApplyingMember } from '../../etcd-api/applying-member.ts'
 import { LOST, outcomeOf, pass, Program } from '../program.ts'
 

@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import { Machine, type MachineHost } from '../../../../member/src/sdk/machine/machine.ts'
-import { status } from '../../../../member/src/grpc/status.ts'
+import { status } from '../../../../member/src/net/grpc/status.ts'
 import { ApplyingMember } from '../../etcd-api/applying-member.ts'
 import { outcomeOf, pass, Program } from '../program.ts'
 

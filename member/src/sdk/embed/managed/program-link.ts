@@ -5,7 +5,7 @@ import type { ApplicationReport } from '../../../../../lib/contracts/application
 import type { TimerHandle, Timers } from '../../../../../lib/clock.ts'
 import { defined } from '../../../../../lib/defined.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
-import type { Application } from '../../../rest/application.ts'
+import type { Application } from '../../../server/rest/application.ts'
 import type { ActivateMachineRequest } from '../../../wire/rest-contract.ts'
 import type { Activation, ProgramMessage } from '../port-messages.ts'
 import { deserializeError } from '../serialized-error.ts'

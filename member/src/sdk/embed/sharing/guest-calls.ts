@@ -2,7 +2,7 @@
 // timeouts are kept here too, because a host that is absent or frozen cannot keep them.
 
 import { WATCH_PATH } from '../../../client/methods.ts'
-import { status, type Status } from '../../../grpc/status.ts'
+import { status, type Status } from '../../../net/grpc/status.ts'
 import type { Outbox } from '../outbox.ts'
 import type { ToMember } from '../port-messages.ts'
 

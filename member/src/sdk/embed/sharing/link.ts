@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { deserialize, serialize } from 'node:v8'
 import { randomId } from '../../../../../lib/prng.ts'
 import type { MemberConfig } from '../../../config/config.ts'
-import { SHARING_FOLDER } from '../../../wal/metadata.ts'
+import { SHARING_FOLDER } from '../../../store/wal/metadata.ts'
 
 export const LOOPBACK = '127.0.0.1'
 /** A host that stops waits this long for the calls of its guests. */

@@ -3,7 +3,7 @@
 // leader, it asks the endpoints of `join` which member runs there, and dials that host too.
 
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
-import type { RunningMember } from '../../../boot/server.ts'
+import type { RunningMember } from '../../../server/boot/server.ts'
 import type { Credentials } from '../../../client/credentials.ts'
 import { dial } from '../../../client/dial.ts'
 import { STATUS } from '../../../client/methods.ts'

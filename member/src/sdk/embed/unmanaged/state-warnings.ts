@@ -4,7 +4,7 @@
 import { DOCS_URL } from '../../../../../lib/addresses.ts'
 import { isLoopback } from '../../../config/address.ts'
 import type { MemberConfig } from '../../../config/config.ts'
-import type { NodeStatus } from '../../../node/types.ts'
+import type { NodeStatus } from '../../../store/node/types.ts'
 import type { Warn } from '../../warnings.ts'
 
 /** The checks are a second apart. An election or a restart is over before these many. */

@@ -1,7 +1,7 @@
 // A program with an in-memory member, whose calls fail at once for as long as a test says.
 
 import { onTestFinished } from 'vitest'
-import { NO_LEADER } from '../../../../../member/src/etcd-api/error-map.ts'
+import { NO_LEADER } from '../../../../../member/src/server/etcd-api/error-map.ts'
 import { ApplyingMember } from '../../../etcd-api/applying-member.ts'
 import { Program } from '../../program.ts'
 

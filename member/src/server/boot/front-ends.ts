@@ -1,0 +1,254 @@
+// The part of the composition root that builds what clients talk to: the probes, the REST API and
+// the client URLs. server.ts decides when each of them starts and stops.
+
+import { systemClock, systemTimers } from '../../../../lib/clock.ts'
+import type { Lifecycle } from '../../../../lib/process/lifecycle.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
+import type { Registry } from '../../../../lib/telemetry/metrics.ts'
+import { ByteBudget } from '../../net/budget/byte-budget.ts'
+import { registerBudgetMetrics } from '../../net/budget/metrics.ts'
+import { processVariables } from '../metrics/process-variables.ts'
+import { areTwins, type ListenAddress, withoutPlainTwins } from '../../config/address.ts'
+import type { MemberConfig } from '../../config/config.ts'
+import { createClientServer } from '../client-url/client-listener.ts'
+import { createMetricsServer } from '../client-url/metrics-listener.ts'
+import { Pages } from '../client-url/pages.ts'
+import type { ProbeMetrics } from '../client-url/probe-metrics.ts'
+import type { ClusterView } from '../console/cluster-view.ts'
+import { GrpcServer, registerCallMetrics } from '../etcd-api/server.ts'
+import type { ConnectionLimit } from '../../net/listener/connection-limit.ts'
+import { HttpDrain } from '../../net/listener/http-drain.ts'
+import type { Listener } from '../../net/listener/listener.ts'
+import { http2Bytes } from './connection-plan.ts'
+import { listening, listenOnAllOfLocalhost } from './listening.ts'
+import type { LiveConfig } from './live-config.ts'
+import type { MemberHost } from '../../store/node/host.ts'
+import { SlowRequests } from '../../store/node/usage/slow-requests.ts'
+import { createRestApp } from '../rest/app.ts'
+import type { Application } from '../rest/application.ts'
+import { REST_LIMITS } from '../rest/limits.ts'
+import { createProbeServer } from '../rest/probe-listener.ts'
+import type { MemberSecurity } from './security.ts'
+
+interface ClientOptions {
+  readonly config: MemberConfig
+  readonly live: LiveConfig | undefined
+  readonly application: Application | undefined
+  readonly host: MemberHost
+  readonly log: Logger
+  readonly registry: Registry
+  readonly security: MemberSecurity
+  readonly connections: ConnectionLimit
+  readonly probeMetrics: ProbeMetrics
+  readonly view: ClusterView
+  readonly budget: ByteBudget
+}
+
+/** Returns the memory budget that all front ends of a member share. */
+export function createBudget({
+  config,
+  log,
+  registry,
+  connections,
+}: Pick<ClientOptions, 'config' | 'log' | 'registry' | 'connections'>): ByteBudget {
+  const limitBytes = config.clientMemoryBytes
+  let loggedAtMs = Number.NEGATIVE_INFINITY
+  const budget: ByteBudget = new ByteBudget(limitBytes, {
+    chargeConnection: (socket, bytes) => connections.memory.charge(socket, bytes),
+    onDisconnect(disconnection) {
+      if (systemClock.monotonicMs() - loggedAtMs < DISCONNECTION_LOG_MS) return
+      loggedAtMs = systemClock.monotonicMs()
+      const fields = { ...disconnection, limitBytes, total: budget.disconnectedCount }
+      log.warn(fields, 'slow client disconnected because -client-memory-bytes is used up')
+    },
+  })
+  registerBudgetMetrics(registry, budget)
+  return budget
+}
+
+export async function openClients(
+  options: ClientOptions,
+  lifecycle: Lifecycle,
+): Promise<{ grpc: GrpcServer; clientPorts: ReadonlyMap<ListenAddress, number> }> {
+  const grpc = createGrpc(options)
+  endCallsWhenParked(options.host, grpc)
+  const clientPorts = new Map<ListenAddress, number>()
+  const { listenClient, listenClientHttp } = options.config
+  for (const address of [listenClient, listenClientHttp].flatMap(withoutPlainTwins)) {
+    const listener = await lifecycle.start({
+      name: 'client listener',
+      open: () => openClient({ ...options, address, grpc }),
+      close: (opened) => opened.destroy(),
+    })
+    if (address.path === undefined) clientPorts.set(address, listener.address()!.port)
+  }
+  // This is started last so that it stops before the listeners, which cut every connection when
+  // they close.
+  await lifecycle.start({
+    name: 'grpc',
+    open: async () => grpc.start(),
+    close: () => grpc.stop(GRPC_GRACE_MS),
+  })
+  if (options.config.membershipFile !== undefined) await followDrain(options.host, grpc, lifecycle)
+  return { grpc, clientPorts }
+}
+
+/** A draining member still serves every request, but keeps no client's connection. */
+async function followDrain(
+  host: MemberHost,
+  grpc: GrpcServer,
+  lifecycle: Lifecycle,
+): Promise<void> {
+  await lifecycle.start({
+    name: 'drain',
+    open: async () => {
+      const drain = new HttpDrain(systemTimers, () => grpc.sendClientsAway())
+      return { drain, unsubscribe: host.onChange(() => drain.set(host)) }
+    },
+    close: async ({ drain, unsubscribe }) => {
+      unsubscribe()
+      drain.close()
+    },
+  })
+}
+
+/** A parked member comes back with a new store, and a watch of the old one would stay silent. */
+function endCallsWhenParked(host: MemberHost, grpc: GrpcServer): void {
+  let { member } = host
+  host.onChange(() => {
+    const hasGone = member !== undefined && member !== host.member
+    member = host.member
+    if (hasGone) grpc.endLongLivedCalls()
+  })
+}
+
+export async function openProbes(
+  options: ClientOptions,
+  address: ListenAddress,
+): Promise<Listener> {
+  const { config, host, log, registry, security, probeMetrics } = options
+  const shared = { node: host, metrics: registry, log, budget: options.budget }
+  const healthTimeoutMs = HEALTH_ELECTIONS * config.electionMs
+  const http = config.isEtcd
+    ? createMetricsServer({ ...shared, probeMetrics, variables: processVariables, healthTimeoutMs })
+    : createProbeServer({ ...shared, application: options.application })
+  const tls = address.isSecure ? security.secureFront() : undefined
+  const { connections } = options
+  return listening({ http, tls, connections }, address, { field: 'listen-metrics-urls', log })
+}
+
+/** Returns undefined for a member without a REST API. */
+export async function openRest(
+  options: ClientOptions,
+): Promise<{ close(): Promise<void> } | undefined> {
+  const { config, live, host, log, registry, security, view } = options
+  if (config.apiListen === undefined) return undefined
+  const limits = {
+    ...REST_LIMITS,
+    get requestBytesMax() {
+      return (live?.current ?? config).maxRequestBytes
+    },
+  }
+  const { admission } = host
+  const app = createRestApp({
+    node: host,
+    admission,
+    log,
+    metrics: registry,
+    limits,
+    view,
+    slowRequests: createSlowRequests(options),
+    application: options.application,
+    budget: options.budget,
+  })
+  try {
+    await app.ready()
+    const { connections } = options
+    const service = { http: app.server, tls: security.secureFront(), connections }
+    const listener = await listening(service, config.apiListen, { field: 'api-addr', log })
+    if (config.apiListen.host === 'localhost') await listenOnAllOfLocalhost(listener, log)
+    return {
+      async close() {
+        // The app gives its requests a grace period, and then closes their connections.
+        await Promise.all([app.close(), listener.close()])
+      },
+    }
+  } catch (error) {
+    await app.close()
+    throw error
+  }
+}
+
+/**
+ * How long the cluster may take for a request, in addition to two election timeouts, as in etcd.
+ */
+const REQUEST_MS = 5000
+
+/** How many election timeouts the read behind a probe may take. */
+const HEALTH_ELECTIONS = 5
+
+/** Slow clients are logged at most this often. */
+const DISCONNECTION_LOG_MS = 1000
+
+/** The grace period for calls that are in progress when the member stops. */
+const GRPC_GRACE_MS = 1000
+
+function createSlowRequests({ config, log }: ClientOptions): SlowRequests {
+  return new SlowRequests({ thresholdMs: config.grpc.slowRequestMs, clock: systemClock, log })
+}
+
+function createGrpc(options: ClientOptions): GrpcServer {
+  const { config, live, host, log } = options
+  return new GrpcServer({
+    ...config.grpc,
+    node: host,
+    meters: registerCallMetrics(options.registry, systemClock, {
+      trafficOf: (path) => options.view.traffic.of(path),
+      slowRequests: createSlowRequests(options),
+    }),
+    admission: host.admission,
+    budget: options.budget,
+    clock: systemClock,
+    timers: systemTimers,
+    log,
+    electionMs: config.electionMs,
+    requestTimeoutMs: REQUEST_MS + 2 * config.electionMs,
+    requestBytesMax: () => (live?.current ?? config).maxRequestBytes,
+    hasOwnHttp2: config.clientHttp2 === 'own',
+    progressMs: config.watchProgressMs,
+  })
+}
+
+function openClient(
+  options: ClientOptions & {
+    readonly grpc: GrpcServer
+    readonly address: ListenAddress
+  },
+): Promise<Listener> {
+  const { address, host, config, log, registry, security, grpc } = options
+  const { listenClient, listenClientHttp } = config
+  const isHttp = listenClientHttp.includes(address)
+  const service = createClientServer({
+    ...(listenClientHttp.length === 0 ? {} : { only: isHttp ? 'http' : 'grpc' }),
+    hasGateway: config.hasGateway,
+    node: host,
+    grpc,
+    log,
+    metrics: registry,
+    probeMetrics: options.probeMetrics,
+    variables: processVariables,
+    pages: new Pages(config),
+    apiUrls: config.advertiseApiUrls,
+    healthTimeoutMs: HEALTH_ELECTIONS * config.electionMs,
+  })
+  const protocols = isHttp ? (['http/1.1'] as const) : (['h2', 'http/1.1'] as const)
+  const tls = address.isSecure ? security.secureFront(protocols) : undefined
+  const allowsPlain = (isHttp ? listenClientHttp : listenClient).some((one) =>
+    areTwins(one, address),
+  )
+  const bounds = { connections: options.connections, http2Bytes: http2Bytes(config) }
+  return listening({ ...service, ...bounds, tls, allowsPlain }, address, {
+    field: isHttp ? 'listen-client-http-urls' : 'client-url',
+    log,
+  })
+}

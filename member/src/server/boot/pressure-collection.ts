@@ -1,0 +1,73 @@
+// Bounds the garbage in buffers. V8 lets buffers double between two full collections, which for a
+// large state is gigabytes. It does not compare them with the memory limit either, so large requests
+// and replaced states would stay until the kernel kills the process.
+
+import { getHeapStatistics } from 'node:v8'
+import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
+
+const PERIOD_MS = 10
+/** The process is under pressure once its resident memory reaches this share of the limit. */
+const PRESSURE_SHARE = 0.7
+/** Under pressure, it collects whenever this share of the limit has been allocated. */
+const GROWTH_SHARE = 1 / 16
+/** Otherwise it tolerates this much garbage, or this share of its live memory if that is more. */
+const GARBAGE_BYTES = 256 * 1024 * 1024
+const GARBAGE_SHARE = 1 / 8
+/** The pause grows with the heap. Above this size it is only worth it under pressure. */
+const QUICK_HEAP_BYTES = 128 * 1024 * 1024
+
+interface Memory {
+  readonly residentBytes: () => number
+  /** The size of all objects and buffers, garbage included. */
+  readonly allocatedBytes: () => number
+  /** The size of the objects alone. */
+  readonly heapBytes: () => number
+  readonly collect: () => void
+}
+
+/** `gc` is the function that --expose-gc provides. */
+export function systemMemory(gc: NodeJS.GCFunction): Memory {
+  return {
+    residentBytes() {
+      try {
+        return process.memoryUsage.rss()
+      } catch {
+        // Reading it takes a file descriptor. Without a free one, pressure is assumed.
+        return Infinity
+      }
+    },
+    allocatedBytes() {
+      const statistics = getHeapStatistics()
+      return statistics.used_heap_size + statistics.external_memory
+    },
+    heapBytes: () => getHeapStatistics().used_heap_size,
+    collect() {
+      gc()
+      // A background thread frees the buffers. The next collection waits until it has finished.
+      gc({ type: 'minor' })
+    },
+  }
+}
+
+/** `limitBytes` may be Infinity. */
+export function collectUnderPressure(
+  timers: Timers,
+  memory: Memory,
+  limitBytes: number,
+): TimerHandle {
+  let lowestBytes = Infinity
+  return timers.every(PERIOD_MS, () => {
+    const bytes = memory.allocatedBytes()
+    lowestBytes = Math.min(lowestBytes, bytes)
+    const grownBytes = bytes - lowestBytes
+    const isPressed =
+      grownBytes >= limitBytes * GROWTH_SHARE &&
+      memory.residentBytes() >= limitBytes * PRESSURE_SHARE
+    const isWasteful =
+      grownBytes >= Math.max(GARBAGE_BYTES, lowestBytes * GARBAGE_SHARE) &&
+      memory.heapBytes() <= QUICK_HEAP_BYTES
+    if (!isPressed && !isWasteful) return
+    memory.collect()
+    lowestBytes = memory.allocatedBytes()
+  })
+}

@@ -1,0 +1,93 @@
+// Encodes the figures (statistics) that a member sends to its peers (docs/protocol.md). They are
+// JSON, so that a newer version can add fields. Received figures are validated field by field, and
+// only known fields are passed on to the page.
+
+import { Buffer } from 'node:buffer'
+import { defined } from '../../../../lib/defined.ts'
+import type { NodeStatus } from '../../store/node/types.ts'
+import type { Figures } from './state.ts'
+import { LATENCY_BOUNDS_MS, type Traffic } from './traffic.ts'
+
+const FIGURES_BYTES_MAX = 16_384
+
+export function figuresOf(status: NodeStatus, traffic: Traffic, uptimeMs: number): Figures {
+  const { committed, applied, alarms, disk, quotaBytes, quotaUsedBytes, peers } = status
+  const matches = peers.flatMap(({ id, match }) =>
+    match === undefined ? [] : [[id, match] as const],
+  )
+  return {
+    uptimeMs: Math.round(uptimeMs),
+    committed,
+    applied,
+    reads: traffic.reads.cumulativeCounts(),
+    writes: traffic.writes.cumulativeCounts(),
+    alarms,
+    ...defined({ diskBytes: disk?.sizeBytes, diskFreeBytes: disk?.freeBytes, quotaBytes }),
+    quotaUsedBytes,
+    matches: Object.fromEntries(matches),
+  }
+}
+
+export function encodeFigures(figures: Figures): Uint8Array {
+  return Buffer.from(JSON.stringify(figures))
+}
+
+/**
+ * The request for load samples is a field of the figures, so that a member of 0.2.0 can ignore it.
+ */
+export function encodeLoadRequest(figures: Figures): Uint8Array {
+  return Buffer.from(JSON.stringify({ ...figures, wantsLoad: true }))
+}
+
+export function isLoadRequest(bytes: Uint8Array): boolean {
+  const fields = parse(bytes)
+  return isObject(fields) && fields['wantsLoad'] === true
+}
+
+/** Returns undefined unless the bytes are valid figures. */
+export function decodeFigures(bytes: Uint8Array): Figures | undefined {
+  const fields = bytes.length > FIGURES_BYTES_MAX ? undefined : parse(bytes)
+  if (!isObject(fields)) return undefined
+  const { uptimeMs, committed, applied, reads, writes, alarms, quotaUsedBytes, matches } = fields
+  if (!isCount(uptimeMs) || !isCount(committed) || !isCount(applied)) return undefined
+  if (!isCount(quotaUsedBytes) || !isCounts(reads) || !isCounts(writes)) return undefined
+  if (!Array.isArray(alarms) || !alarms.every((alarm) => typeof alarm === 'string'))
+    return undefined
+  if (!isObject(matches) || !Object.values(matches).every(isCount)) return undefined
+  const [diskBytes, diskFreeBytes, quotaBytes] = ['diskBytes', 'diskFreeBytes', 'quotaBytes'].map(
+    (name) => (isCount(fields[name]) ? fields[name] : undefined),
+  )
+  return {
+    uptimeMs,
+    committed,
+    applied,
+    reads,
+    writes,
+    alarms,
+    ...defined({ diskBytes, diskFreeBytes, quotaBytes }),
+    quotaUsedBytes,
+    matches: matches as Figures['matches'],
+  }
+}
+
+export function parse(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(Buffer.from(bytes).toString())
+  } catch {
+    return undefined // The caller refuses the payload.
+  }
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+export function isCount(value: unknown): value is number {
+  return typeof value === 'number' && Number.isFinite(value) && value >= 0
+}
+
+function isCounts(value: unknown): value is readonly number[] {
+  return (
+    Array.isArray(value) && value.length === LATENCY_BOUNDS_MS.length + 1 && value.every(isCount)
+  )
+}

@@ -1,0 +1,409 @@
+// The loop that every instance runs: it observes, publishes its report, and carries out one step of
+// decide.ts at a time. Everything outside the process arrives through the options, so that the
+// simulator runs this code unchanged.
+
+import { unreachable } from '../../../../lib/assert.ts'
+import type { TimerHandle } from '../../../../lib/clock.ts'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
+import { isLoopback } from '../../config/address.ts'
+import { type Identity, identityOf } from '../../store/node/identity.ts'
+import type { Assignment } from '../../store/node/start/start-plan.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
+import { placeholderUrlOf, splitAddress, urlOf } from './addresses.ts'
+import { type CreatePolicy, decide, type Step, viewOf } from './decide.ts'
+import type { InstanceDirectory } from './directory.ts'
+import { MANUAL, ProblemLog, problemsOf } from './problems.ts'
+import {
+  type Contact,
+  type Founding,
+  hasLeader,
+  inCluster,
+  type Phase,
+  type Report,
+  reportsOf,
+  survivorsOf,
+  votersOf,
+} from './report.ts'
+import { type LocatorOptions, routeOf, TICK_MS } from './route.ts'
+import { SeatHolder, type StartedMember } from './seat-holder.ts'
+import { SILENT_MS } from './seats.ts'
+import { type Greeting, Survey } from './survey.ts'
+
+export interface AgentOptions extends LocatorOptions {
+  /** It has been loaded. */
+  readonly directory: InstanceDirectory
+  readonly facts: Pick<Report, 'program' | 'voterCount' | 'keepsDisk'>
+  readonly create: CreatePolicy
+  readonly hasLongGrace?: boolean
+  /** The program reaches its own member at this address, whatever discovery lists. */
+  readonly localAddress: string
+  readonly log: Pick<Logger, 'debug' | 'info' | 'warn' | 'error'>
+  /** Returns 16 random hex digits. */
+  readonly newId: () => string
+  /** `listedAs` is this instance's address, if discovery lists it. */
+  readonly startMember: (
+    assignment: Assignment,
+    listedAs: string | undefined,
+  ) => Promise<StartedMember>
+}
+
+export class Agent {
+  readonly #options: AgentOptions
+  readonly #survey: Survey
+  readonly #problems: ProblemLog
+  readonly #timer: TimerHandle
+  readonly #exited = Promise.withResolvers<void>()
+  readonly #process: Pick<Report, 'id' | 'startedAtMs'>
+  /** These limit how often a failed member is started, and how often the store is copied here. */
+  readonly #failures = new Backoff({ firstMs: 1000, maxMs: 30_000 })
+  readonly #losses = new Backoff({ firstMs: SILENT_MS / 2, maxMs: 300_000 })
+  #report: Report
+  #summary = ''
+  #phase: Phase = 'running'
+  #closedAtMs: number | undefined
+  #viewSinceMs = 0
+  /** A name is used for one member only, so a blank disk never takes an ID that has voted. */
+  #unusedName: string
+  #identity: Identity | undefined
+  #holder: SeatHolder | undefined
+  #peerUrls = new Map<MemberId, string>()
+  /** True from the member's failure or a failed step until the directory has been read again. */
+  #mustReload = false
+  /** This is set from the decision to stop the member, and resolves when it has drained. */
+  #draining: PromiseWithResolvers<void> | undefined
+  #isFounding = false
+  #isBusy = false
+  #isAwake = false
+  #hasExited = false
+
+  constructor(options: AgentOptions) {
+    this.#options = options
+    const { timers, clock, directory, newId } = options
+    this.#process = { id: newId(), startedAtMs: clock.wallMs() }
+    this.#survey = new Survey({ ...options, onChange: this.#wake })
+    this.#problems = new ProblemLog(options)
+    this.#identity = directory.identity
+    this.#unusedName = directory.record?.consent?.name ?? directory.keptName ?? this.#newName()
+    this.#report = { ...this.#ownFacts(), version: 0, view: undefined, ...NO_MEMBER }
+    this.#timer = timers.every(TICK_MS, this.#wake)
+    this.#wake()
+  }
+
+  get report(): Report {
+    return this.#report
+  }
+
+  greeted(greeting: Greeting, address: string): void {
+    if (greeting.id !== this.#process.id) this.#survey.greeted(greeting, address)
+  }
+
+  /** Begins to hand over this instance's seat. The member runs until then, or until `close`. */
+  beginStop(): void {
+    if (this.#phase === 'running') this.#phase = 'stopping'
+    this.#wake()
+  }
+
+  /** Resolves once the member has stopped, after a handover if one is possible. Never rejects. */
+  close(): Promise<void> {
+    this.#phase = 'closed'
+    this.#closedAtMs ??= this.#options.clock.monotonicMs()
+    this.#wake()
+    return this.#exited.promise
+  }
+
+  /** Makes this instance's member a new cluster, on a person's order. Resolves with its ID. */
+  async recover(cluster: string): Promise<string> {
+    const { directory } = this.#options
+    const ours = inCluster(reportsOf(this.#survey.surroundings.contacts, this.#report), cluster)
+    if (hasLeader(ours)) {
+      throw new RaftbaseError(
+        'MEMBERSHIP_UNSAFE',
+        'the cluster has a leader, and needs no recovery',
+      )
+    }
+    if (this.#isBusy || this.#phase !== 'running' || !survivorsOf(ours).includes(this.#report)) {
+      const message = 'this instance cannot recover the cluster now: run the command again'
+      throw new RaftbaseError('NOT_READY', message)
+    }
+    const failure = await this.#run(async () => {
+      await this.#reload()
+      await this.#reload(() => directory.recover())
+    })
+    if (failure !== undefined) throw failure
+    return directory.record!.cluster
+  }
+
+  readonly #wake = (): void => {
+    if (this.#isAwake) return
+    this.#isAwake = true
+    this.#options.timers.endOfTurn(() => {
+      this.#isAwake = false
+      if (!this.#hasExited) this.#tick()
+    })
+  }
+
+  #tick(): void {
+    const { clock, create, names, onRoute, localAddress, hasLongGrace } = this.#options
+    const nowMs = clock.monotonicMs()
+    const closedMs = nowMs - (this.#closedAtMs ?? nowMs)
+    const facts = { ...this.#survey.surroundings, create, closedMs, hasLongGrace }
+    const draft = this.#observe(facts.contacts)
+    const self = this.#publish({ ...draft, view: viewOf({ ...facts, self: draft }) })
+    const { cluster } = self
+    const problems = problemsOf({ ...facts, names, cluster, self })
+    this.#problems.update(problems)
+    const others = facts.contacts.filter(({ report }) => report?.id !== self.id)
+    const route = routeOf([...others, { address: localAddress, report: self }], cluster, problems)
+    onRoute(route)
+    this.#survey.poll({ self, isUrgent: !route.isServed || self.phase !== 'running' })
+    if (self.member?.service === 'drained') this.#draining?.resolve()
+    if (this.#isBusy) return
+    const isNameKept = this.#options.directory.keptName !== undefined
+    const own = { self, isNameKept, isFounding: this.#isFounding }
+    const step = decide({ ...facts, ...own, viewMs: nowMs - this.#viewSinceMs })
+    if (this.#mustReload && step.type !== 'exit') {
+      const isDue = this.#holder !== undefined || !this.#failures.isWaiting(nowMs)
+      if (self.phase === 'closed') void this.#run(() => this.#exit())
+      else if (isDue) void this.#run(() => this.#reload())
+    } else if (step.type !== 'wait') void this.#run(() => this.#take(step))
+  }
+
+  #ownFacts() {
+    const { directory, facts, clock } = this.#options
+    const nowMs = clock.monotonicMs()
+    const member = this.#holder?.started.member
+    // An unfit learner is removed at once, which one slow write must not cause.
+    const lag = member?.isLearner ? undefined : member?.driver.leaseRefusal?.details['reason']
+    const hasBadDisk = member?.driver.isDiskFull || lag === 'diskFull' || lag === 'diskStalled'
+    const isUnfit = this.#failures.isWaiting(nowMs) || hasBadDisk
+    return {
+      ...this.#process,
+      ...facts,
+      name: this.#identity?.name ?? this.#unusedName,
+      phase: this.#phase,
+      fitness: isUnfit ? 'unfit' : this.#losses.isWaiting(nowMs) ? 'resting' : 'fit',
+      cluster: directory.record?.cluster,
+      predecessors: directory.record?.predecessors ?? [],
+      founding: directory.record?.consent?.founding,
+      memberId: this.#identity?.memberId,
+    } as const
+  }
+
+  #observe(contacts: readonly Contact[]): Report {
+    const self = { ...this.#report, ...this.#ownFacts() }
+    const seated = contacts.filter(
+      ({ report }) => report?.memberId && report.cluster === self.cluster && report.id !== self.id,
+    )
+    this.#locatePeers(seated)
+    const ours = inCluster(reportsOf(contacts, self), self.cluster)
+    const member = this.#holder?.update(ours, { isLeaving: this.#draining !== undefined })
+    if (member?.role === 'leader' && !self.keepsDisk) this.#warnOfDisk()
+    return { ...self, member, referrals: seated.map(({ address }) => address).filter(isRemote) }
+  }
+
+  /** A peer keeps its last address while its instance is too busy to answer. */
+  #locatePeers(seated: readonly Contact[]): void {
+    const member = this.#holder?.started.member
+    const before = this.#peerUrls
+    this.#peerUrls = new Map([...before].filter(([id]) => member?.stateMachine.members.has(id)))
+    const runningLast = seated.toSorted((a, b) => +!!a.report!.member - +!!b.report!.member)
+    for (const { report, address } of runningLast) {
+      this.#peerUrls.set(report!.memberId!, urlOf(address, 'peer'))
+    }
+    if ([...this.#peerUrls].some(([id, url]) => before.get(id) !== url)) member?.relocatePeers()
+  }
+
+  #publish(report: Report): Report {
+    if (report.view !== this.#report.view) this.#viewSinceMs = this.#options.clock.monotonicMs()
+    // The position changes with every write, which is no news.
+    const member = report.member && { ...report.member, position: undefined }
+    const summary = JSON.stringify({ ...report, version: 0, member })
+    this.#report = summary === this.#summary ? report : { ...report, version: report.version + 1 }
+    this.#summary = summary
+    return this.#report
+  }
+
+  /** Resolves with the error if `work` fails. */
+  async #run(work: () => Promise<void>): Promise<unknown> {
+    this.#isBusy = true
+    try {
+      return await work()
+    } catch (error) {
+      this.#fail(error)
+      return error
+    } finally {
+      this.#isBusy = false
+      this.#wake()
+    }
+  }
+
+  #take(step: Exclude<Step, { type: 'wait' }>): Promise<void> {
+    const { directory, newId, log } = this.#options
+    const { name } = this.#report
+    log.info({ step: step.type, member: name }, 'discovery takes a step')
+    this.#isFounding = step.type === 'found'
+    switch (step.type) {
+      case 'keepName':
+        return directory.keepName(name)
+      case 'propose': {
+        const founding = { token: newId(), voters: step.voters }
+        const cluster = founderOf(founding, name).clusterId
+        return directory.save({ cluster, predecessors: [], consent: { founding, name } })
+      }
+      case 'follow': {
+        const { cluster, predecessors, founding } = step.other
+        const record = { cluster: cluster!, predecessors, consent: founding && { founding, name } }
+        const save = (): Promise<void> => directory.save(record)
+        return directory.record === undefined ? save() : this.#reload(save)
+      }
+      case 'founded':
+        this.#warnOfCreation()
+        return directory.save({ ...directory.record!, consent: undefined })
+      case 'found':
+        return this.#start(founderOf(step.founding, name))
+      case 'join': {
+        const { token, clusterId } = step.orders
+        return this.#start({ ...identityOf({ token, name, members: [] }), clusterId })
+      }
+      case 'resume':
+        return this.#start(this.#identity!)
+      case 'stop':
+        return this.#reload()
+      case 'discard':
+        return this.#discard()
+      case 'exit':
+        return this.#exit()
+      default:
+        return unreachable(step)
+    }
+  }
+
+  async #start(identity: Identity): Promise<void> {
+    const { contacts } = this.#survey.surroundings
+    const own = contacts.find(({ report }) => report?.id === this.#process.id)
+    const ours = inCluster(reportsOf(contacts), this.#report.cluster)
+    const peers = ours.flatMap(({ memberId: id, name }) =>
+      id && id !== identity.memberId && votersOf(ours).includes(id)
+        ? { id, name, peerUrls: [] }
+        : [],
+    )
+    const locate = (id: MemberId): readonly string[] => [this.#peerUrls.get(id) ?? []].flat()
+    const assignment = { identity, peers, locate, hasData: this.#identity !== undefined }
+    this.#identity = identity
+    this.#wake()
+    const started = await this.#options.startMember(assignment, own?.address)
+    started.member.relocatePeers()
+    this.#holder = new SeatHolder(started, { ...this.#options, onChange: this.#wake })
+    void started.failed.then((error) => this.#holder?.started === started && this.#fail(error))
+  }
+
+  async #stopMember(): Promise<void> {
+    if (this.#holder === undefined) return
+    const { started } = this.#holder
+    this.#draining = Promise.withResolvers()
+    this.#wake()
+    await this.#draining.promise
+    this.#draining = undefined
+    this.#holder = undefined
+    await started.stop()
+  }
+
+  /** Stops the member, changes the directory, and continues with what is in it then. */
+  async #reload(change?: () => Promise<void>): Promise<void> {
+    const { directory } = this.#options
+    await this.#stopMember()
+    await change?.()
+    await directory.load()
+    this.#mustReload = false
+    const wasSeated = this.#identity !== undefined
+    this.#identity = directory.identity
+    if (wasSeated && this.#identity === undefined) this.#rename()
+  }
+
+  async #discard(): Promise<void> {
+    const wasSeated = this.#identity !== undefined
+    await this.#reload(() => this.#options.directory.markRemoved())
+    if (!wasSeated) this.#rename()
+  }
+
+  #rename(): void {
+    const { directory, clock } = this.#options
+    this.#unusedName = directory.record?.consent?.name ?? this.#newName()
+    this.#losses.add(clock.monotonicMs())
+  }
+
+  async #exit(): Promise<void> {
+    try {
+      await this.#stopMember()
+    } finally {
+      this.#hasExited = true
+      this.#timer.cancel()
+      this.#exited.resolve()
+    }
+  }
+
+  #fail(err: unknown): void {
+    const { clock, log, directory } = this.#options
+    this.#mustReload = true
+    this.#wake()
+    // The member has marked its data, which the reload deletes.
+    if (hasCode(err, 'MEMBER_REMOVED')) return
+    this.#failures.add(clock.monotonicMs())
+    log.warn({ err }, 'member failed')
+    const code = err instanceof RaftbaseError ? err.code : 'INTERNAL'
+    const message = `this instance cannot run a member in ${directory.path} (${code}: ${(err as Error).message}). It keeps trying, and is a client until you remove the cause`
+    this.#problems.report(`memberFailed/${code}`, message)
+  }
+
+  #warnOfCreation(): void {
+    const { cluster, founding, name } = this.#report
+    if (!founding!.voters.includes(name)) return
+    const message = `created the new, empty cluster ${cluster}, because no instance had one. That is right at the first start. Otherwise the data directory was not kept: RAFTBASE_CREATE=never makes instances wait for their data instead`
+    this.#problems.report('newCluster', message)
+  }
+
+  #warnOfDisk(): void {
+    const message = `${this.#options.directory.path} will not outlast this container, so the data is lost if all instances are replaced at once: mount a volume there, or set RAFTBASE_DATA_DIR to one (${MANUAL})`
+    this.#problems.report('temporaryDisk', message)
+  }
+
+  #newName(): string {
+    const { facts, newId } = this.#options
+    const host = /^[a-z0-9][a-z0-9-]{0,39}/.exec(facts.program.toLowerCase())?.[0] ?? 'member'
+    return `${host}-${newId().slice(0, 8)}`
+  }
+}
+
+const NO_MEMBER = { member: undefined, referrals: [] } as const
+
+function founderOf({ token, voters }: Founding, name: string): Identity {
+  const members = voters.map((voter) => ({ name: voter, peerUrls: [placeholderUrlOf(voter)] }))
+  return identityOf({ token, name, members })
+}
+
+function isRemote(address: string): boolean {
+  return !isLoopback(splitAddress(address).host)
+}
+
+/** The first event causes no wait. Each further one doubles it, until there is a long pause. */
+class Backoff {
+  readonly #limits: { readonly firstMs: number; readonly maxMs: number }
+  #waitMs = 0
+  #untilMs = -Infinity
+
+  constructor(limits: { readonly firstMs: number; readonly maxMs: number }) {
+    this.#limits = limits
+  }
+
+  add(nowMs: number): void {
+    const { firstMs, maxMs } = this.#limits
+    const isFirst = nowMs - this.#untilMs > 2 * maxMs
+    this.#waitMs = isFirst ? 0 : Math.min(maxMs, Math.max(firstMs, 2 * this.#waitMs))
+    this.#untilMs = nowMs + this.#waitMs
+  }
+
+  isWaiting(nowMs: number): boolean {
+    return nowMs < this.#untilMs
+  }
+}

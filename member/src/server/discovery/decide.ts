@@ -1,0 +1,211 @@
+// Decides an instance's next step from what it observes: which cluster it belongs to, whether it
+// runs a member, and when it may stop (docs/decisions/discovery.md). seats.ts has the decisions
+// of the leader. This module does no I/O.
+
+import { quorumOf } from '../../../../lib/health.ts'
+import {
+  type Founding,
+  hasLeader,
+  hasMajority,
+  inCluster,
+  isServing,
+  type Orders,
+  type Report,
+  reportsOf,
+  runningVoters,
+  type Surroundings,
+  survivorsOf,
+  votersOf,
+} from './report.ts'
+import { oddAtMost, wantedVoterCount } from './seats.ts'
+
+/** The instances must have seen each other, and no others, for this long to create a cluster. */
+const STABLE_MS = 1000
+/** An older answer, such as one from before a pause, is no basis for creating a cluster. */
+const FRESH_MS = 1000
+/** The others need this long to learn that a member's silence will be no accident. */
+const NOTICE_MS = 200
+/** Platforms usually kill a process ten seconds after the signal, and a leader may need two to stop. */
+export const WAIT_MS_MAX = 7000
+/** A copy that is under way may use the 30 seconds of Kubernetes and ECS. */
+export const HANDOVER_MS_MAX = 25_000
+
+export type CreatePolicy = 'majority' | 'alone' | 'never'
+
+export interface Observation extends Surroundings {
+  readonly self: Report
+  readonly create: CreatePolicy
+  /** The time for which `self.view` has not changed. */
+  readonly viewMs: number
+  /** True if the step `keepName` has been taken. */
+  readonly isNameKept?: boolean
+  /** True if the latest step was `found`. */
+  readonly isFounding?: boolean
+  /** The time since the phase became `closed`, or 0. */
+  readonly closedMs: number
+  /** True if the platform is known to wait 30 seconds before it kills a process. */
+  readonly hasLongGrace?: boolean | undefined
+}
+
+export type Step =
+  | { readonly type: 'wait' }
+  /** Store this instance's name, so that a proposal with it is still of use after a restart. */
+  | { readonly type: 'keepName' }
+  /** Consent to a new cluster of these voters, as the first instance to do so. */
+  | { readonly type: 'propose'; readonly voters: readonly string[] }
+  /** Record the cluster of this instance, and set aside any data from before its recovery. */
+  | { readonly type: 'follow'; readonly other: Report }
+  /** Record that the cluster exists. */
+  | { readonly type: 'founded' }
+  /** These three start the member: as a first voter, as a learner, or from its data. */
+  | { readonly type: 'found'; readonly founding: Founding }
+  | { readonly type: 'join'; readonly orders: Pick<Orders, 'clusterId' | 'token'> }
+  | { readonly type: 'resume' }
+  /** Stop the member, so that it can start in another way. */
+  | { readonly type: 'stop' }
+  /** Stop the member, delete its data, and take a new name. */
+  | { readonly type: 'discard' }
+  | { readonly type: 'exit' }
+
+const WAIT: Step = { type: 'wait' }
+
+export function decide(observed: Observation): Step {
+  const { self, contacts } = observed
+  const ours = inCluster(reportsOf(contacts, self), self.cluster)
+  if (isRemoved(self, ours)) return { type: 'discard' }
+  if (self.phase === 'closed') return mayExit(observed, ours) ? { type: 'exit' } : WAIT
+  if (!observed.isSurveyed) return WAIT
+  const other = clusterToFollow(observed, self.cluster, self)
+  if (other !== undefined) return { type: 'follow', other }
+  if (self.cluster === undefined) return decideCreation(observed)
+  const { founding } = self
+  const isFounder = founding?.voters.includes(self.name) === true
+  if (founding !== undefined && hasLeader(isFounder ? [self] : ours)) return { type: 'founded' }
+  // A blank first voter that finds a log waits for most other first voters, in case it has lost a
+  // disk. Its consent proves that it has not, so it starts like a learner instead.
+  const isLate = isFounder && !self.member?.position.index && survivorsOf(ours).length > 0
+  if (isLate && observed.isFounding && !hasLeader(ours)) return { type: 'stop' }
+  if (self.member !== undefined || self.fitness === 'unfit') return WAIT
+  if (yieldsToCopy(self, ours)) return WAIT
+  if (self.memberId !== undefined) return { type: 'resume' }
+  if (isLate) return { type: 'join', orders: { clusterId: self.cluster, token: founding.token } }
+  if (isFounder) return hasConsent(observed, ours) ? { type: 'found', founding } : WAIT
+  const orders = ours.find(({ member }) => member?.orders?.admitted.includes(self.name))
+  if (orders === undefined || self.phase !== 'running') return WAIT
+  return { type: 'join', orders: orders.member!.orders! }
+}
+
+/** A member reports a removal only after it or a peer has applied it, so the removal is committed. */
+export function isRemoved({ memberId, name }: Report, ours: readonly Report[]): boolean {
+  if (memberId === undefined)
+    return ours.some(({ member }) => member?.orders?.spent?.includes(name))
+  return ours.some(({ member }) => member?.removed.includes(memberId))
+}
+
+/** Returns an instance of the cluster that a program of `cluster` should belong to instead. */
+export function clusterToFollow(
+  { contacts }: Surroundings,
+  cluster: string | undefined,
+  self?: Report,
+): Report | undefined {
+  const all = reportsOf(contacts, self)
+  const isCurrent = (report: Report): boolean =>
+    !all.some(({ predecessors }) => predecessors.includes(report.cluster!))
+  const live = all.filter((one) => (one.memberId ?? one.founding) !== undefined && isCurrent(one))
+  if (cluster !== undefined) {
+    // A majority that has come back is a cluster of its own, and only a person may end it.
+    const ours = inCluster(all, cluster)
+    if (hasMajority(ours) || hasLeader(ours)) return undefined
+    return onlyCluster(live.filter(({ predecessors }) => predecessors.includes(cluster)))
+  }
+  // An unlisted caller may belong to another application, whose instance once had this address.
+  const listed = reportsOf(contacts.filter(({ isListed }) => isListed))
+  return onlyCluster(live.filter((one) => inCluster(listed, one.cluster).length > 0))
+}
+
+function onlyCluster(reports: readonly Report[]): Report | undefined {
+  return reports.every(({ cluster }) => cluster === reports[0]!.cluster) ? reports[0] : undefined
+}
+
+export function neededToCreate(create: CreatePolicy, voterCount: number): number {
+  return create === 'alone' ? 1 : quorumOf(voterCount)
+}
+
+/** Returns the listed instances if they include this one, are enough, and have all just answered. */
+function completeList(observed: Omit<Observation, 'viewMs'>): readonly Report[] | undefined {
+  const { self, contacts, unresolved, create } = observed
+  const listed = contacts.filter(({ isListed }) => isListed)
+  if (unresolved.length > 0) return undefined
+  if (listed.some(({ report, ageMs }) => report === undefined || ageMs > FRESH_MS)) return undefined
+  if (!listed.some(({ report }) => report?.id === self.id)) return undefined
+  const reports = reportsOf(listed, self)
+  return reports.length >= neededToCreate(create, self.voterCount) ? reports : undefined
+}
+
+/** Names the instances with which this one would create a cluster, if it may create one. */
+export function viewOf(observed: Omit<Observation, 'viewMs'>): string | undefined {
+  const { self, contacts, create } = observed
+  if (create === 'never' || self.phase !== 'running') return undefined
+  if (reportsOf(contacts, self).some(({ cluster }) => cluster !== undefined)) return undefined
+  const ids = completeList(observed)?.map(({ id }) => id)
+  return ids?.toSorted().join()
+}
+
+function decideCreation(observed: Observation): Step {
+  const { self, viewMs } = observed
+  if (self.view === undefined) return WAIT
+  if (!observed.isNameKept) return { type: 'keepName' }
+  if (viewMs < STABLE_MS) return WAIT
+  const listed = completeList(observed)
+  if (listed === undefined || listed.some(({ view }) => view !== self.view)) return WAIT
+  if (listed.some(({ id }) => id < self.id)) return WAIT
+  const ranked = listed.toSorted((a, b) => Number(b.keepsDisk) - Number(a.keepsDisk))
+  // Copies of one data directory have the same name.
+  const names = [...new Set(ranked.map(({ name }) => name))]
+  const count = oddAtMost(Math.min(names.length, self.voterCount))
+  return { type: 'propose', voters: names.slice(0, count) }
+}
+
+/** An instance that already has a member has seen the consent of all. */
+function hasConsent(observed: Observation, ours: readonly Report[]): boolean {
+  if (ours.some(({ memberId }) => memberId !== undefined)) return true
+  return completeList(observed)?.every(({ cluster }) => cluster === observed.self.cluster) === true
+}
+
+/** Of two copies of one data directory, only one may run, because each would vote. */
+function yieldsToCopy(self: Report, ours: readonly Report[]): boolean {
+  return ours.some(({ id, name, member }) => name === self.name && (member || id < self.id))
+}
+
+function mayExit(observed: Observation, ours: readonly Report[]): boolean {
+  const { self, contacts, closedMs, hasLongGrace } = observed
+  if (self.member === undefined) return true
+  if (closedMs < NOTICE_MS) return false
+  const voters = votersOf(ours)
+  const running = ours.filter(({ phase }) => phase === 'running')
+  const successors = running.filter(
+    ({ memberId, fitness, keepsDisk }) =>
+      !voters.includes(memberId!) && fitness !== 'unfit' && (keepsDisk || !self.keepsDisk),
+  )
+  // A learner may be too busy to answer, so the membership says whether a copy is under way.
+  const isCopying = ours.some(({ member }) => member?.hasLearners)
+  const isShrinking = voters.length % 2 === 0 || voters.length > wantedVoterCount(ours)
+  if (closedMs >= (isCopying || isShrinking || hasLongGrace ? HANDOVER_MS_MAX : WAIT_MS_MAX))
+    return true
+  if (!hasMajority(ours) && !hasLeader(ours)) return true
+  // The leader may be promoting this learner right now, so it waits for its removal.
+  if (!voters.includes(self.memberId!)) return false
+  const staying = runningVoters(ours).filter((one) => one.phase === 'running' && isServing(one))
+  // The new majority can finish the handover, which is better than this process being killed.
+  const isDispensable = !isShrinking && 2 * staying.length > voters.length
+  if (isDispensable && closedMs >= WAIT_MS_MAX) return true
+  if (successors.length > 0 || (isShrinking && running.length > 0)) return false
+  if (staying.length >= quorumOf(voters.length)) return true
+  // The data would end with this member, and a successor may be starting that DNS does not list yet.
+  if (!self.keepsDisk) return false
+  // The cluster stops with this member, so it stays while a program needs it or a successor starts.
+  const isAwaited = contacts.some(
+    ({ isStarting, isListed, report }) => isStarting || (isListed && report && !report.cluster),
+  )
+  return !isAwaited && ours.every(({ phase }) => phase === 'closed')
+}

@@ -1,0 +1,219 @@
+// Names the states of a discovered cluster that need a person, each with its cause and its remedy.
+// A state is reported once it has lasted longer than it does in an ordinary start or deploy.
+
+import { DOCS_URL } from '../../../../lib/addresses.ts'
+import type { Clock } from '../../../../lib/clock.ts'
+import { quorumOf } from '../../../../lib/health.ts'
+import { PORT_OFFSETS, splitAddress } from './addresses.ts'
+import { type CreatePolicy, neededToCreate } from './decide.ts'
+import {
+  type Contact,
+  hasMajority,
+  inCluster,
+  isServing,
+  type Report,
+  reportsOf,
+  runningVoters,
+  type Surroundings,
+  survivorsOf,
+  votersOf,
+} from './report.ts'
+import { SILENT_MS, wantedVoterCount } from './seats.ts'
+
+export const MANUAL = `${DOCS_URL}/deploying.md`
+const SOON_MS = 5000
+const OUTAGE_MS = 10_000
+/** A seat is refilled within this time, if it can be. */
+const LASTING_MS = 2 * SILENT_MS
+/** Name servers list a stopped instance for about half this time. */
+const STALE_MS = 60_000
+/** A state that returns sooner than this is not reported again. */
+const REPEAT_MS = 600_000
+const NAMED_MAX = 5
+
+export type Warn = (kind: string, message: string) => void
+
+export interface Problem {
+  readonly kind: string
+  readonly afterMs: number
+  readonly message: string
+}
+
+interface Situation extends Surroundings {
+  readonly names: readonly string[]
+  readonly cluster: string | undefined
+  /** A program without an agent has neither of these. */
+  readonly self?: Report
+  readonly create?: CreatePolicy
+}
+
+/** The first problem is the most likely cause of the others. */
+export function problemsOf(situation: Situation): readonly Problem[] {
+  const { contacts, self, cluster } = situation
+  if (!situation.isSurveyed || (self?.phase ?? 'running') !== 'running') return []
+  const all = reportsOf(contacts, self)
+  const listed = all.filter(({ id }) =>
+    contacts.some((one) => one.isListed && one.report?.id === id),
+  )
+  const ours = inCluster(all, cluster ?? all.find((report) => report.cluster)?.cluster)
+  const network = networkProblems(situation, ours.length === 0 ? SOON_MS : STALE_MS)
+  const split = splitProblems([...new Set([...ours, ...listed])], cluster)
+  if (cluster !== undefined || ours.length > 0) {
+    // The majority may be fine, and merely refuse this instance.
+    if (network[0]?.kind === 'otherSecret' && !hasMajority(ours)) return network
+    return [...split, ...clusterProblems(ours), ...network]
+  }
+  return network.length > 0 ? network : [creationProblem(situation, listed)]
+}
+
+function networkProblems({ contacts, unresolved }: Situation, afterMs: number): Problem[] {
+  const listed = contacts.filter(({ isListed }) => isListed)
+  const { untrusted, silent } = Object.groupBy(listed, ({ failure }) => failure?.kind ?? 'answers')
+  const problems: Problem[] = []
+  if (untrusted !== undefined) {
+    const message = untrusted.some(({ failure }) => failure!.detail === 'CERT_HAS_EXPIRED')
+      ? `the certificate of the instance at ${describe(untrusted)} has expired: renew it, and restart the instance`
+      : `the instance at ${describe(untrusted)} has another secret or CA: give all instances the same RAFTBASE_SECRET. To change it, deploy NEW,OLD first and then NEW`
+    problems.push({ kind: 'otherSecret', afterMs: SOON_MS, message })
+  }
+  if (unresolved.length > 0) {
+    const message = `DNS has no address for ${some(unresolved.map(hostIn))}: correct RAFTBASE_DISCOVER. On Kubernetes, it must name a headless Service with publishNotReadyAddresses: true`
+    problems.push({ kind: 'unresolved', afterMs, message })
+  }
+  if (silent !== undefined) {
+    const { port } = splitAddress(silent[0]!.address)
+    const message = `no instance answers at ${describe(silent)}: start it, open the ports ${port} to ${port + PORT_OFFSETS.api} between the instances, or take it out of RAFTBASE_DISCOVER. A name must list the instances themselves, and not a load balancer`
+    problems.push({ kind: 'silentAddress', afterMs, message })
+  }
+  return problems
+}
+
+function creationProblem({ self, names, create }: Situation, listed: readonly Report[]): Problem {
+  const name = some([...new Set(names.map(hostIn))])
+  if (self === undefined || create === undefined) {
+    const message = `the instances of ${name} have not formed a cluster yet: their warnings say why`
+    return { kind: 'noCluster', afterMs: OUTAGE_MS, message }
+  }
+  if (create === 'never') {
+    const message = `no instance of ${name} has a cluster, and this one may not create it: start the instances that have the data. To begin with an empty store, unset RAFTBASE_CREATE and empty the data directory`
+    return { kind: 'mayNotCreate', afterMs: SOON_MS, message }
+  }
+  if (!listed.some(({ id }) => id === self.id)) {
+    const message = `${name} does not list this instance, so it creates no cluster: RAFTBASE_DISCOVER must give the address of every instance. On Kubernetes, use a headless Service with publishNotReadyAddresses: true, and on Swarm tasks.NAME`
+    return { kind: 'notListed', afterMs: SOON_MS, message }
+  }
+  const needed = neededToCreate(create, self.voterCount)
+  if (listed.length < needed) {
+    const message = `a new cluster needs ${needed} instances, and ${name} lists ${listed.length}: start more, or set RAFTBASE_CREATE=alone if one is enough`
+    return { kind: 'tooFew', afterMs: SOON_MS, message }
+  }
+  const message = `the instances of ${name} do not agree on creating a cluster: give all the same RAFTBASE_DISCOVER and RAFTBASE_CREATE, and read the warnings of the others`
+  return { kind: 'viewsDiffer', afterMs: OUTAGE_MS, message }
+}
+
+function splitProblems(reports: readonly Report[], own: string | undefined): Problem[] {
+  // After a recovery, the instances of the old cluster follow by themselves unless it still serves.
+  const isFollowing = (cluster: string): boolean =>
+    reports.some(({ predecessors }) => predecessors.includes(cluster)) &&
+    !hasMajority(inCluster(reports, cluster))
+  const named = new Set([own, ...reports.map(({ cluster }) => cluster)])
+  const clusters = new Set([...named].filter((cluster) => cluster && !isFollowing(cluster)))
+  if (clusters.size < 2) return []
+  const described = [...clusters].map(
+    (cluster) => `${cluster} on ${programsOf(inCluster(reports, cluster)) || 'this program'}`,
+  )
+  const message = `${clusters.size} separate clusters run under one name, and share no data (${described.join('; ')}): choose one to keep, then stop the instances of the others, move their data directories away, and start them again`
+  return [{ kind: 'twoClusters', afterMs: SOON_MS, message }]
+}
+
+function clusterProblems(ours: readonly Report[]): Problem[] {
+  const problems: Problem[] = []
+  const copies = ours.filter((a) => ours.some((b) => a !== b && a.name === b.name))
+  if (copies.length > 0) {
+    const message = `${programsOf(copies)} have copies of one data directory: keep the original, empty the others, and leave the directory out of images (.dockerignore)`
+    problems.push({ kind: 'copiedData', afterMs: SOON_MS, message })
+  }
+  const alarmed = ours.filter(({ member }) => member?.alarms.length)
+  if (alarmed.length > 0) {
+    const message = alarmed.some(({ member }) => member!.alarms.includes('CORRUPT'))
+      ? `the alarm CORRUPT is raised, and writes are rejected: see ${DOCS_URL}/state-check.md`
+      : `the disk or the quota is full on ${programsOf(alarmed)}: free disk space, delete keys, or raise quotaBackendBytes`
+    problems.push({ kind: 'alarm', afterMs: SOON_MS, message })
+  }
+  const serving = ours.filter(isServing).length
+  if (serving === 0) return [...problems, outageProblem(ours)]
+  const wanted = wantedVoterCount(ours)
+  if (wanted > 1 && serving <= quorumOf(votersOf(ours).length)) {
+    const remedy =
+      ours.length < wanted
+        ? `run at least ${wanted} instances, or set RAFTBASE_VOTERS=1 to accept this`
+        : 'check that all instances reach each other on all four ports, and read their warnings'
+    const message = `the cluster stops if one more voter fails, because ${serving} of ${wanted} seats are in service: ${remedy}`
+    problems.push({ kind: 'noTolerance', afterMs: LASTING_MS, message })
+  }
+  return problems
+}
+
+function outageProblem(ours: readonly Report[]): Problem {
+  const afterMs = OUTAGE_MS
+  const count = `${runningVoters(ours).length} of its ${votersOf(ours).length} voters`
+  if (hasMajority(ours)) {
+    const message = `the cluster has no leader, although ${count} run: check that the instances reach each other on all four ports, and that their disks work`
+    return { kind: 'noLeader', afterMs, message }
+  }
+  const starting = ours.filter(({ memberId, member }) => memberId !== undefined && !member)
+  if (starting.length > 0) {
+    const message = `the cluster waits for the members on ${programsOf(starting)}, which are still reading their data or have failed: read the warnings there`
+    return { kind: 'notStarted', afterMs, message }
+  }
+  if (survivorsOf(ours).length > 0) {
+    const message = `the cluster has no majority, because only ${count} can be reached: start the others with their data. If they are gone for good, run "npx raftbase recover" in any instance`
+    return { kind: 'noMajority', afterMs, message }
+  }
+  const message = `no instance with the cluster's data can be reached: start the voters with their data. If it is gone for good, stop all instances, empty their data directories, and restore a snapshot or begin with an empty store (${MANUAL})`
+  return { kind: 'noData', afterMs, message }
+}
+
+function hostIn(address: string): string {
+  return splitAddress(address).host
+}
+
+function describe(contacts: readonly Contact[]): string {
+  return some(contacts.map(({ address, failure }) => `${address} (${failure!.detail})`))
+}
+
+function programsOf(reports: readonly Report[]): string {
+  return some([...new Set(reports.map(({ program }) => program))])
+}
+
+function some(items: readonly string[]): string {
+  const more = items.length > NAMED_MAX ? ` and ${items.length - NAMED_MAX} more` : ''
+  return items.slice(0, NAMED_MAX).join(', ') + more
+}
+
+/** Warns of each problem once, when it has lasted long enough. */
+export class ProblemLog {
+  readonly #options: { readonly clock: Clock; readonly warn: Warn }
+  #sinceMs = new Map<string, number>()
+  /** The last time at which each reported problem was seen. */
+  readonly #reportedAtMs = new Map<string, number>()
+
+  constructor(options: { readonly clock: Clock; readonly warn: Warn }) {
+    this.#options = options
+  }
+
+  update(problems: readonly Problem[]): void {
+    const nowMs = this.#options.clock.monotonicMs()
+    this.#sinceMs = new Map(problems.map(({ kind }) => [kind, this.#sinceMs.get(kind) ?? nowMs]))
+    for (const { kind, afterMs, message } of problems) {
+      if (nowMs - this.#sinceMs.get(kind)! >= afterMs) this.report(kind, message)
+    }
+  }
+
+  report(kind: string, message: string): void {
+    const { clock, warn } = this.#options
+    const nowMs = clock.monotonicMs()
+    if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) > REPEAT_MS) warn(kind, message)
+    this.#reportedAtMs.set(kind, nowMs)
+  }
+}

@@ -1,0 +1,80 @@
+// Tells a program's client where the voters of its cluster are. `Locator` does so for a program
+// that has no agent: it opens no port, keeps no file, and never votes or creates a cluster.
+
+import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
+import { urlOf } from './addresses.ts'
+import { clusterToFollow } from './decide.ts'
+import { type Problem, ProblemLog, problemsOf, type Warn } from './problems.ts'
+import { type Contact, isServing } from './report.ts'
+import { type DiscoveryNetwork, Survey } from './survey.ts'
+
+export const TICK_MS = 100
+
+export interface Route {
+  /** The client URLs of the voters that serve or, if none does, of those that run. */
+  readonly endpoints: readonly string[]
+  readonly isServed: boolean
+  /** The most likely reason why the cluster does not serve. */
+  readonly problem: string | undefined
+}
+
+export function routeOf(
+  contacts: readonly Pick<Contact, 'address' | 'report'>[],
+  cluster: string | undefined,
+  problems: readonly Problem[],
+): Route {
+  const ours = contacts.filter(({ report }) => cluster !== undefined && report?.cluster === cluster)
+  const serving = ours.filter(({ report }) => isServing(report))
+  const waiting = ours.filter(({ report }) => report!.member?.service === 'waiting')
+  const isServed = serving.length > 0
+  const urls = (isServed ? serving : waiting).map(({ address }) => urlOf(address, 'client'))
+  const problem = isServed ? undefined : problems[0]?.message
+  return { endpoints: urls.toSorted(), isServed, problem }
+}
+
+export interface LocatorOptions {
+  /** The entries of `discover`. */
+  readonly names: readonly string[]
+  readonly network: DiscoveryNetwork
+  readonly clock: Clock
+  readonly timers: Timers
+  readonly warn: Warn
+  /** This is called often, whether or not the route has changed. */
+  readonly onRoute: (route: Route) => void
+}
+
+export class Locator {
+  /** The program stays with the first cluster that it finds, and with its recoveries. */
+  cluster: string | undefined
+  readonly #options: LocatorOptions
+  readonly #survey: Survey
+  readonly #problems: ProblemLog
+  #timer: TimerHandle | undefined
+
+  constructor(options: LocatorOptions) {
+    this.#options = options
+    this.#survey = new Survey({ ...options, onChange: () => this.#tick() })
+    this.#problems = new ProblemLog(options)
+    this.#timer = options.timers.every(TICK_MS, () => this.#tick())
+    this.#survey.poll({ isUrgent: true })
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    this.#timer = undefined
+  }
+
+  #tick(): void {
+    if (this.#timer === undefined) return
+    const { names, onRoute } = this.#options
+    const { surroundings } = this.#survey
+    if (surroundings.isSurveyed) {
+      this.cluster = clusterToFollow(surroundings, this.cluster)?.cluster ?? this.cluster
+    }
+    const problems = problemsOf({ ...surroundings, names, cluster: this.cluster })
+    this.#problems.update(problems)
+    const route = routeOf(surroundings.contacts, this.cluster, problems)
+    onRoute(route)
+    this.#survey.poll({ isUrgent: !route.isServed })
+  }
+}

@@ -1,0 +1,183 @@
+// Runs beside one running member. It reports the member's state, drains it before it leaves, and
+// carries out the decisions of seats.ts while it leads.
+
+import type { Clock } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import { CAUGHT_UP_ENTRIES } from '../../../../lib/health.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
+import { memberIdOf } from '../../store/node/identity.ts'
+import type { Member } from '../../store/node/member.ts'
+import type { NodeStatus } from '../../store/node/types.ts'
+import type { MemberId } from '../../wire/raft-types.ts'
+import { placeholderUrlOf } from './addresses.ts'
+import type { MemberReport, Orders, Report } from './report.ts'
+import { planSeats, type Seat, type SeatChange } from './seats.ts'
+
+/** A call that was accepted just before the drain gets this long to reach the member's queues. */
+const DRAIN_MS_MIN = 100
+const DRAIN_MS_MAX = 2000
+const CHANGE_MS = 3000
+const RETRY_MS = 100
+
+/** A member together with its listeners. */
+export interface StartedMember {
+  readonly member: Member
+  /** Resolves if the member must end. Never rejects. */
+  readonly failed: Promise<Error>
+  /** A draining member ends its streams and refuses new calls, so that clients use another. */
+  setDraining(isDraining: boolean): void
+  stop(): Promise<void>
+}
+
+interface SeatHolderOptions {
+  readonly clock: Clock
+  readonly log: Pick<Logger, 'debug' | 'info' | 'error'>
+  readonly onChange: () => void
+}
+
+interface History {
+  readonly activeAtMs: number
+  readonly caughtUpAtMs: number
+  readonly lastReport: Report | undefined
+}
+
+export class SeatHolder {
+  readonly started: StartedMember
+  readonly #options: SeatHolderOptions
+  #histories = new Map<MemberId, History>()
+  #drainingSinceMs: number | undefined
+  #isDrained = false
+  #retiring: MemberId | undefined
+  /** This is Infinity while a change is in progress. */
+  #nextChangeAtMs = 0
+
+  constructor(started: StartedMember, options: SeatHolderOptions) {
+    this.started = started
+    this.#options = options
+    started.member.onChange(options.onChange)
+  }
+
+  /** `reports` are those of this cluster. The member drains if `isLeaving` or if it is told to. */
+  update(reports: readonly Report[], { isLeaving }: { readonly isLeaving: boolean }): MemberReport {
+    const { member } = this.started
+    const { memberId, leader, stateMachine } = member
+    const status = member.status()
+    const seats = this.#observeSeats(status, reports)
+    const isLeader = leader === memberId
+    const spent = isLeader ? reports.filter((report) => this.#hasSpentName(report)) : []
+    if (isLeader && !isLeaving) {
+      const usable = reports.filter((report) => !spent.includes(report))
+      this.#lead(
+        planSeats({ leader, epoch: status.membershipEpoch, seats, reports: usable }),
+        status,
+      )
+    }
+    const { voters } = stateMachine.confState
+    const isVoter = voters.includes(memberId)
+    const orders = reports.find((report) => report.memberId === leader)?.member?.orders
+    return {
+      role: isLeader ? 'leader' : isVoter ? 'follower' : 'learner',
+      leader,
+      service: this.#serve({ drains: isLeaving || !isVoter || orders?.retiring === memberId }),
+      alarms: status.alarms,
+      epoch: status.membershipEpoch,
+      voters,
+      hasLearners: stateMachine.confState.learners.length > 0,
+      removed: reports.flatMap(({ memberId: id }) =>
+        id && (stateMachine.removed.has(id) || (id === memberId && member.isRemoved)) ? id : [],
+      ),
+      position: { term: status.lastLogTerm, index: status.lastIndex, revision: status.revision },
+      orders: isLeader ? this.#orders(status, spent) : undefined,
+    }
+  }
+
+  #hasSpentName({ name, memberId }: Report): boolean {
+    const { identity, stateMachine } = this.started.member
+    return memberId === undefined && stateMachine.removed.has(memberIdOf(identity.token, name, 1))
+  }
+
+  #orders({ members }: NodeStatus, spent: readonly Report[]): Orders {
+    const { clusterId, token } = this.started.member.identity
+    const waiting = members.filter(({ role, version }) => role === 'learner' && version === '')
+    return {
+      clusterId,
+      token,
+      admitted: waiting.map(({ name }) => name),
+      spent: spent.map(({ name }) => name),
+      retiring: this.#retiring,
+    }
+  }
+
+  #serve({ drains }: { readonly drains: boolean }): MemberReport['service'] {
+    const { member } = this.started
+    this.started.setDraining(drains)
+    if (!drains) {
+      this.#drainingSinceMs = undefined
+      this.#isDrained = false
+      return member.isReady() ? 'serving' : 'waiting'
+    }
+    const nowMs = this.#options.clock.monotonicMs()
+    this.#drainingSinceMs ??= nowMs
+    const isBusy = member.pendingCount > 0 && member.leader !== undefined
+    this.#isDrained ||= nowMs - this.#drainingSinceMs >= (isBusy ? DRAIN_MS_MAX : DRAIN_MS_MIN)
+    return this.#isDrained ? 'drained' : 'draining'
+  }
+
+  /** A follower keeps the reports too, so that as the next leader it knows which voters have left. */
+  #observeSeats(status: NodeStatus, reports: readonly Report[]): readonly Seat[] {
+    const nowMs = this.#options.clock.monotonicMs()
+    const before = this.#histories
+    this.#histories = new Map()
+    return status.members.map(({ id, name, role, version }) => {
+      const known = before.get(id)
+      const peer = status.role === 'leader' ? status.peers.find((one) => one.id === id) : undefined
+      const lastReport = reports.find((report) => report.name === name) ?? known?.lastReport
+      // A member whose disk is full or hangs still answers heartbeats.
+      const isStuck =
+        lastReport?.fitness === 'unfit' &&
+        lastReport.member?.role === 'follower' &&
+        (peer?.match ?? 0) < status.committed
+      const isActive = peer === undefined || (peer.active === true && peer.connected && !isStuck)
+      const isNear = status.lastIndex - (peer?.match ?? 0) <= CAUGHT_UP_ENTRIES
+      const isCaughtUp =
+        peer === undefined ||
+        (isActive && isNear && peer.progress === 'replicate' && version !== '')
+      const activeAtMs = isActive ? nowMs : (known?.activeAtMs ?? nowMs - 1)
+      const caughtUpAtMs = isCaughtUp ? nowMs : (known?.caughtUpAtMs ?? nowMs - 1)
+      this.#histories.set(id, { activeAtMs, caughtUpAtMs, lastReport })
+      const times = { silentMs: nowMs - activeAtMs, behindMs: nowMs - caughtUpAtMs }
+      return { id, name, isVoter: role === 'voter', ...times, lastReport }
+    })
+  }
+
+  #lead(change: SeatChange | undefined, { membershipEpoch }: NodeStatus): void {
+    // The order to drain stands until the removal has ended.
+    if (this.#options.clock.monotonicMs() < this.#nextChangeAtMs) return
+    this.#retiring = change?.type === 'drain' || change?.type === 'remove' ? change.id : undefined
+    if (change !== undefined && change.type !== 'drain') void this.#change(change, membershipEpoch)
+  }
+
+  /** A change that fails is planned again from newer facts. */
+  async #change(change: SeatChange, expectedEpoch: number): Promise<void> {
+    const { member } = this.started
+    const { clock, log, onChange } = this.#options
+    const call = { timeoutMs: CHANGE_MS, expectedEpoch }
+    this.#nextChangeAtMs = Infinity
+    try {
+      if (change.type === 'add') {
+        const peerUrls = [placeholderUrlOf(change.name)]
+        await member.changeMembership({ ...change, incarnation: 1, peerUrls }, call)
+      } else if (change.type === 'promote') await member.changeMembership(change, call)
+      else if (change.type === 'transfer') await member.transferLeader(change.id, call)
+      else await member.changeMembership({ type: 'remove', id: change.id }, call)
+      // A member that never started may have kept a new cluster below its first feature level.
+      member.firstLevel.changed()
+      log.info({ change }, 'seats changed')
+      this.#nextChangeAtMs = 0
+    } catch (err) {
+      log[err instanceof RaftbaseError ? 'debug' : 'error']({ err, change }, 'seats not changed')
+      this.#nextChangeAtMs = clock.monotonicMs() + RETRY_MS
+    }
+    onChange()
+  }
+}

@@ -1,0 +1,85 @@
+// Serves probes and metrics on a separate listener without TLS, so that the kubelet and Prometheus
+// need no certificate even if the API requires one. It serves nothing else, and never waits for the
+// cluster or the disk.
+
+import type { Server } from 'node:http'
+import { simpleServer, type SimpleRequest } from '../../../../lib/net/simple-server.ts'
+import { APPLICATION_READY_PATH } from '../../../../lib/contracts/application.ts'
+import { systemTimers } from '../../../../lib/clock.ts'
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Logger } from '../../../../lib/telemetry/logger.ts'
+import type { Registry } from '../../../../lib/telemetry/metrics.ts'
+import type { ByteBudget } from '../../net/budget/byte-budget.ts'
+import { chargeResponse } from '../../net/budget/responses.ts'
+import type { MemberNode } from '../../store/node/facade.ts'
+import type { Application } from './application.ts'
+import { type BufferedResponse, problemResponse } from './errors.ts'
+import {
+  getApplicationReadiness,
+  getHealth,
+  getLiveness,
+  getMetrics,
+  getReadiness,
+  getStartup,
+  type Probe,
+  type ProbeServices,
+} from './routes/health.ts'
+
+const REQUEST_TIMEOUT_MS = 5_000
+const IDLE_TIMEOUT_MS = 30_000
+const CONNECTIONS_MAX = 256
+const HEADER_BYTES_MAX = 8 * 1024
+
+const PROBES: ReadonlyMap<string, Probe> = new Map(
+  Object.entries({
+    '/startupz': getStartup,
+    '/livez': getLiveness,
+    '/readyz': getReadiness,
+    [APPLICATION_READY_PATH]: getApplicationReadiness,
+    '/healthz': getHealth,
+    '/health': getHealth,
+    '/metrics': getMetrics,
+  }),
+)
+
+/** Returns a server that is not listening yet. The caller starts and closes it. */
+export function createProbeServer(options: {
+  readonly node: MemberNode
+  readonly application?: Application | undefined
+  readonly metrics: Registry
+  readonly budget: ByteBudget
+  readonly log: Pick<Logger, 'error'>
+}): Server {
+  const { node, application, metrics, log } = options
+  const services = { node, application, metrics, timers: systemTimers }
+  return simpleServer({
+    handle: (request) => respondTo(request, services),
+    onResponded: (response) => chargeResponse(options.budget, response),
+    failure: problemResponse(undefined),
+    log,
+    connectionsMax: CONNECTIONS_MAX,
+    headerBytesMax: HEADER_BYTES_MAX,
+    requestTimeoutMs: REQUEST_TIMEOUT_MS,
+    idleTimeoutMs: IDLE_TIMEOUT_MS,
+  })
+}
+
+function respondTo(
+  { method, path }: SimpleRequest,
+  services: ProbeServices,
+): BufferedResponse | Promise<BufferedResponse> {
+  const probe = PROBES.get(path)
+  if (probe === undefined) {
+    const details = { accepted: [...PROBES.keys()].join(', ') }
+    const message = 'this port serves probes and metrics only; the REST API is at -api-addr'
+    return problemResponse(new RaftbaseError('ROUTE_NOT_FOUND', message, { details }))
+  }
+  if (method !== 'GET' && method !== 'HEAD') {
+    const details = { accepted: 'GET, HEAD' }
+    const error = new RaftbaseError('METHOD_NOT_ALLOWED', `${method} is not served here`, {
+      details,
+    })
+    return problemResponse(error, { headers: { allow: 'GET, HEAD' } })
+  }
+  return probe(services)
+}

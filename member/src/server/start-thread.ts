@@ -1,0 +1,69 @@
+// Starts raftbase's worker threads, from the sources or from the package's bundle. A thread runs
+// only raftbase's code: a program's preloads would repeat their side effects in it, keep it alive,
+// or catch the errors that must stop a member.
+
+import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { Worker, type WorkerOptions } from 'node:worker_threads'
+import { RaftbaseError } from '../../../lib/errors.ts'
+
+/** Each thread is an entry of the bundle. This maps the entry's name to its source. */
+export const THREAD_ENTRIES = {
+  'raftbase-member': 'sdk/embed/thread.ts',
+  'raftbase-instance': 'sdk/discovery/thread.ts',
+  'raftbase-passwords': 'server/login/password-thread.ts',
+} as const
+
+/** In NODE_OPTIONS, double quotes protect spaces, and a backslash escapes only inside them. */
+const ARGUMENT = /(?:"(?:\\.|[^"\\])*"|[^ "])+/g
+const PRELOAD = /^"?(?:-r|--require|--import|--(?:experimental[-_])?loader)(?:"?$|=)/
+
+const BUNDLED =
+  "a member cannot start from a program's bundle: mark raftbase as external " +
+  "(Next.js: serverExternalPackages: ['raftbase']; " +
+  "esbuild: --external:raftbase; webpack: externals: { raftbase: 'node-commonjs raftbase' }) " +
+  'and install it beside the bundle'
+
+/**
+ * Throws CONFIG_INVALID if a bundler has separated this code from the thread's file. Under
+ * `node --watch`, the worker also emits messages of Node.js, which are plain objects.
+ */
+export function startThread(
+  entry: keyof typeof THREAD_ENTRIES,
+  options: Pick<WorkerOptions, 'name' | 'workerData' | 'transferList'>,
+): Worker {
+  const file = fileOf(entry)
+  if (file === undefined || !existsSync(file)) {
+    throw new RaftbaseError('CONFIG_INVALID', BUNDLED, { details: { file } })
+  }
+  const given = process.env['NODE_OPTIONS'] ?? ''
+  const kept = withoutPreloads(given)
+  // The constructor copies the environment synchronously. Its option `env` is no alternative,
+  // because Node.js then refuses process-wide flags such as --title in NODE_OPTIONS.
+  if (kept !== given) process.env['NODE_OPTIONS'] = kept
+  try {
+    return new Worker(file, { ...options, execArgv: [] })
+  } catch (cause) {
+    throw new RaftbaseError('INTERNAL', `a thread cannot be started: ${String(cause)}`, { cause })
+  } finally {
+    if (kept !== given) process.env['NODE_OPTIONS'] = given
+  }
+}
+
+export function withoutPreloads(nodeOptions: string): string {
+  const words = nodeOptions.match(ARGUMENT) ?? []
+  const kept: string[] = []
+  for (let i = 0; i < words.length; i++) {
+    const word = words[i]!
+    if (!PRELOAD.test(word)) kept.push(word)
+    else if (!word.includes('=')) i++
+  }
+  return kept.join(' ')
+}
+
+function fileOf(entry: keyof typeof THREAD_ENTRIES): string | undefined {
+  // The package has `__filename` here, which a program's ES module bundle does not declare.
+  if (typeof import.meta.filename !== 'string') return undefined
+  const own = import.meta.filename
+  return join(dirname(own), own.endsWith('.ts') ? `../${THREAD_ENTRIES[entry]}` : `${entry}.cjs`)
+}

@@ -1,0 +1,111 @@
+// Converts callers, auth changes and the auth state to and from their messages in the log and in
+// snapshots.
+
+import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
+import {
+  type AuthChange,
+  type AuthState,
+  type Caller,
+  type Permission,
+  PERMISSION_TYPES,
+} from '../auth/auth-store.ts'
+import type * as etcd from '../../wire/auth.gen.ts'
+import type * as wire from '../../wire/request.gen.ts'
+import type * as stored from '../../wire/state.gen.ts'
+
+/** The actions are in the order of their numbers in request.proto. */
+const ACTIONS = [
+  'enable',
+  'disable',
+  'addUser',
+  'deleteUser',
+  'changePassword',
+  'grantRole',
+  'revokeRole',
+  'addRole',
+  'deleteRole',
+  'grantPermission',
+  'revokePermission',
+] as const satisfies readonly AuthChange['action'][]
+
+export function fromCaller({ user, revision, isPinned, isOwn }: Caller): wire.Caller {
+  return { user, revision, isPinned: isPinned === true, isOwn: isOwn === true }
+}
+
+export function fromPermission({ type, key, rangeEnd }: Permission): etcd.Permission {
+  return { permType: PERMISSION_TYPES.indexOf(type), key, rangeEnd }
+}
+
+/** Returns undefined for a type that this version does not know. */
+export function toPermission({ permType, key, rangeEnd }: etcd.Permission): Permission | undefined {
+  const type = PERMISSION_TYPES[permType]
+  return type === undefined ? undefined : { type, key, rangeEnd }
+}
+
+export function fromAuthChange(change: AuthChange): wire.AuthChange {
+  return {
+    action: ACTIONS.indexOf(change.action),
+    user: 'user' in change ? change.user : '',
+    role: 'role' in change ? change.role : '',
+    passwordHash: 'passwordHash' in change ? change.passwordHash : EMPTY_BYTES,
+    hasNoPassword: 'hasNoPassword' in change && change.hasNoPassword,
+    permission: 'permission' in change ? fromPermission(change.permission) : undefined,
+  }
+}
+
+/** Returns undefined for a change that this version does not know. */
+export function toAuthChange(change: wire.AuthChange): AuthChange | undefined {
+  const { user, role, passwordHash, hasNoPassword } = change
+  const action = ACTIONS[change.action]
+  switch (action) {
+    case 'enable':
+    case 'disable':
+      return { action }
+    case 'addUser':
+      return { action, user, passwordHash, hasNoPassword }
+    case 'deleteUser':
+      return { action, user }
+    case 'changePassword':
+      return { action, user, passwordHash }
+    case 'grantRole':
+    case 'revokeRole':
+      return { action, user, role }
+    case 'addRole':
+    case 'deleteRole':
+      return { action, role }
+    case 'grantPermission':
+    case 'revokePermission': {
+      const permission = change.permission && toPermission(change.permission)
+      return permission && { action, role, permission }
+    }
+    default:
+      return undefined
+  }
+}
+
+export function fromAuthState(state: AuthState): stored.AuthState {
+  const roles = state.roles.map(({ name, permissions }) => ({
+    name,
+    permissions: permissions.map(fromPermission),
+  }))
+  return { ...state, roles }
+}
+
+/**
+ * Copies the bytes, because they are views into the whole header of a snapshot. A permission of an
+ * unknown type grants nothing.
+ */
+export function toAuthState(state: stored.AuthState): AuthState {
+  const users = state.users.map((user) => ({
+    ...user,
+    passwordHash: Uint8Array.from(user.passwordHash),
+  }))
+  const roles = state.roles.map(({ name, permissions }) => ({
+    name,
+    permissions: permissions.flatMap(({ permType, key, rangeEnd }) => {
+      const copy = { permType, key: Uint8Array.from(key), rangeEnd: Uint8Array.from(rangeEnd) }
+      return toPermission(copy) ?? []
+    }),
+  }))
+  return { ...state, users, roles }
+}

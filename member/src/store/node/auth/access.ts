@@ -1,0 +1,242 @@
+// Authenticates and authorizes requests at this member. It turns tokens, certificates and passwords
+// into callers and checks them against the applied state. It catches up with the leader before it
+// denies a request, so that a token or permission from another member is valid here at once.
+
+import { invariant } from '../../../../../lib/assert.ts'
+import type { Clock } from '../../../../../lib/clock.ts'
+import type { RaftbaseError } from '../../../../../lib/errors.ts'
+import {
+  type ApplyOutcome,
+  type AuthorizationState,
+  type LogPosition,
+  type Need,
+  refusalOfNeed,
+} from '../../apply/state-machine.ts'
+import type { AuthRefusal, Caller } from '../../auth/auth-store.ts'
+import { confinedUserOf } from '../../auth/confined-users.ts'
+import type {
+  AuthNode,
+  Credentials,
+  LoginOptions,
+  NameAndPassword,
+  Verification,
+} from '../auth-node.ts'
+import type { VerifiedToken } from '../../../wire/verified-token.ts'
+import type { CallOptions } from '../types.ts'
+import { authError, loginIndex } from '../requests/outcomes.ts'
+import type { Requests } from '../requests/requests.ts'
+import { digestOf, SimpleTokens, TOKEN_LETTERS } from './simple-tokens.ts'
+
+/** After this timeout, a caller is authorized against the local state as it is. */
+const CATCH_UP_MS = 2000
+const BEARER = 'Bearer '
+
+interface AccessOptions {
+  readonly stateMachine: () => AuthorizationState
+  readonly requests: Pick<Requests, 'confirm' | 'propose'>
+  readonly hasLeader: () => boolean
+  readonly clock: Clock
+  /** The end of the log when the member started. */
+  readonly start: LogPosition
+  /** Absent for an initial member. */
+  readonly isNewcomer?: () => boolean
+  /** Absent where no client logs in with a password, as in a benchmark. */
+  readonly logins?: LoginOptions | undefined
+}
+
+export class Access implements AuthNode {
+  /** This is a field and not a getter, because every request reads it. */
+  isEnabled: boolean
+  readonly #options: AccessOptions
+  readonly #tokens: SimpleTokens
+  readonly #listeners = new Set<() => void>()
+  #catchingUp: Promise<void> = Promise.resolve()
+  /** The catch-up that begins when the current one has finished. */
+  #nextCatchUp: Promise<void> | undefined
+
+  constructor(options: AccessOptions) {
+    this.#options = options
+    this.#tokens = new SimpleTokens(options.clock, options.start)
+    this.isEnabled = this.#auth.isEnabled
+  }
+
+  get revision(): number {
+    return this.#auth.revision
+  }
+
+  /**
+   * True while the state predates this member's addition to the cluster. Clients must not see such
+   * a state, because authentication may have been off at that time.
+   */
+  get isNewcomer(): boolean {
+    return this.#options.isNewcomer?.() === true
+  }
+
+  /** Called after an entry has been applied. */
+  applied(outcome: ApplyOutcome): void {
+    if (outcome.type === 'auth') this.changed()
+    // The token of a login from before this member joined may have expired long ago.
+    else if (outcome.type === 'login' && !this.isNewcomer) this.#tokens.add(outcome)
+  }
+
+  /** Called when users or roles may have changed. */
+  changed(): void {
+    this.isEnabled = this.#auth.isEnabled
+    for (const listener of this.#listeners) listener()
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  get hasSignedTokens(): boolean {
+    return this.#options.logins?.signedTokens !== undefined
+  }
+
+  /** Checks the signature of a JWT. Other credentials have none, and give undefined. */
+  verify({ token }: Credentials): Verification {
+    return token === undefined
+      ? undefined
+      : this.#options.logins?.signedTokens?.verify(withoutBearerPrefix(token))
+  }
+
+  /** Returns the caller, or why there is none. `verified` is what `verify` gave for these credentials. */
+  identify({ token, commonName }: Credentials, verified?: VerifiedToken): Caller | AuthRefusal {
+    if (token === undefined) {
+      return commonName === undefined ? 'userEmpty' : { user: commonName, revision: 0 }
+    }
+    if (verified !== undefined && this.#options.clock.wallMs() >= verified.expiresMs) {
+      return 'invalidToken'
+    }
+    const caller = this.hasSignedTokens
+      ? verified?.caller
+      : this.#tokens.use(withoutBearerPrefix(token))
+    if (caller === undefined) return 'invalidToken'
+    if (!this.#auth.isVoid(caller)) return caller
+    return caller.isPinned === true ? 'oldRevision' : 'invalidToken'
+  }
+
+  confinedUser(caller: Caller | undefined): string | undefined {
+    return confinedUserOf(this.#auth, caller)
+  }
+
+  refusalOf(caller: Caller | undefined, need: Need): AuthRefusal | undefined {
+    return refusalOfNeed(this.#options.stateMachine(), caller, need)
+  }
+
+  errorOf(caller: Caller | undefined, need: Need): RaftbaseError | undefined {
+    const refusal = this.refusalOf(caller, need)
+    return refusal === undefined ? undefined : authError(refusal)
+  }
+
+  /** Throws UNAUTHENTICATED or PERMISSION_DENIED. */
+  mustHave(caller: Caller | undefined, need: Need): void {
+    const error = this.errorOf(caller, need)
+    if (error !== undefined) throw error
+  }
+
+  /**
+   * Resolves once the local state has every write that was acknowledged before the call, or after a
+   * timeout. All waiting requests share one read, so that unauthenticated clients cannot fill the
+   * read queue.
+   */
+  catchUp(): Promise<void> {
+    if (!this.#options.hasLeader()) return Promise.resolve()
+    this.#nextCatchUp ??= this.#catchingUp.then(() => {
+      this.#nextCatchUp = undefined
+      this.#catchingUp = this.#options.requests
+        .confirm('linearizable', { timeoutMs: CATCH_UP_MS })
+        // Without a majority, the local state is the best that is available.
+        .catch(() => undefined)
+      return this.#catchingUp
+    })
+    return this.#nextCatchUp
+  }
+
+  async admit(credentials: Credentials, need: Need): Promise<Caller | undefined> {
+    const verified = await this.verify(credentials)
+    return this.#admit(need, () => this.identify(credentials, verified))
+  }
+
+  admitByPassword(
+    login: NameAndPassword,
+    need: Need,
+    { timeoutMs }: CallOptions,
+  ): Promise<Caller | undefined> {
+    let last: { readonly revision: number; readonly found: Caller | AuthRefusal } | undefined
+    return this.#admit(need, async () => {
+      const { revision } = this
+      // A wrong password costs one hash, unless catching up has brought a change.
+      if (last?.revision !== revision) {
+        last = { revision, found: await this.#checkPassword(login, timeoutMs) }
+      }
+      return last.found
+    })
+  }
+
+  /**
+   * Returns a token that is valid at all members. Rejects with UNAUTHENTICATED, and as a write
+   * does.
+   */
+  async logIn(login: NameAndPassword, options: CallOptions): Promise<string> {
+    const { requests } = this.#options
+    const { signedTokens, randomLetters, tokenTtlSeconds: ttlSeconds } = this.#logins
+    await requests.confirm('linearizable', options)
+    if (!this.isEnabled) throw authError('authNotEnabled')
+    const caller = await this.#checkPassword(login, options.timeoutMs)
+    if (typeof caller === 'string') throw authError(caller)
+    if (this.#auth.isVoid(caller)) throw authError('oldRevision')
+    if (signedTokens !== undefined) {
+      const token = await signedTokens.sign({ ...caller, revision: this.revision })
+      if (token !== undefined) return token
+      throw authError('cannotSign')
+    }
+    const letters = randomLetters(TOKEN_LETTERS)
+    const request = { type: 'login', digest: digestOf(letters), ttlSeconds } as const
+    return `${letters}.${await requests.propose(request, { ...options, caller }, loginIndex)}`
+  }
+
+  hashPassword(password: string, { timeoutMs }: CallOptions): Promise<Uint8Array> {
+    return this.#logins.passwords.hash(password, timeoutMs)
+  }
+
+  get #auth(): AuthorizationState['auth'] {
+    return this.#options.stateMachine().auth
+  }
+
+  get #logins(): LoginOptions {
+    const { logins } = this.#options
+    invariant(logins !== undefined, 'this member was opened without passwords')
+    return logins
+  }
+
+  async #admit(
+    need: Need,
+    find: () => Caller | AuthRefusal | Promise<Caller | AuthRefusal>,
+  ): Promise<Caller | undefined> {
+    for (let hasCaughtUp = false; this.isEnabled; hasCaughtUp = true) {
+      const found = await find()
+      const refusal = typeof found === 'string' ? found : this.refusalOf(found, need)
+      if (refusal === undefined) return found as Caller
+      if (hasCaughtUp) throw authError(refusal)
+      await this.catchUp()
+    }
+    return undefined
+  }
+
+  async #checkPassword(
+    { name, password }: NameAndPassword,
+    timeoutMs: number,
+  ): Promise<Caller | AuthRefusal> {
+    const { users, revision } = this.#auth
+    const user = users.get(name)
+    if (user?.hasNoPassword === true) return 'noPassword'
+    const matches = await this.#logins.passwords.matches(password, user?.passwordHash, timeoutMs)
+    return matches ? { user: name, revision } : 'authFailed'
+  }
+}
+
+function withoutBearerPrefix(token: string): string {
+  return token.startsWith(BEARER) ? token.slice(BEARER.length) : token
+}

@@ -1,0 +1,808 @@
+// One member: it assembles the modules around the core and implements the operations that front
+// ends call. Everything outside the process arrives through the options, so that the simulator runs
+// this code unchanged.
+
+import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { ApplyOutcome, StateMachine, ApplyResult } from '../apply/state-machine.ts'
+import { ROOT, OWN_WORK } from './auth-node.ts'
+import type { HardState, MemberId, SoftState, Term } from '../../wire/raft-types.ts'
+import { type InitialState, RawNode } from '../raft/raw-node.ts'
+import { Access } from './auth/access.ts'
+import { Applier } from './loop/applier.ts'
+import { AutoCompactor } from './cluster/auto-compactor.ts'
+import { ClusterChanges } from './cluster/cluster-changes.ts'
+import { Driver, type DriverOptions } from './loop/driver.ts'
+import { Exporter } from './snapshots/exporter.ts'
+import { LostDiskDetector } from './start/lost-disk-detector.ts'
+import { BootstrapGate, mustQueryInitialPeers } from './start/bootstrap-gate.ts'
+import { FirstLevel } from './cluster/first-level.ts'
+import { LogFeed } from './feed/log-feed.ts'
+import type { LogPage, LogRequest } from './log-page.ts'
+import type { Identity } from './identity.ts'
+import type {
+  CallOptions,
+  CompactionResult,
+  Consistency,
+  DeleteResult,
+  FinalizeRequest,
+  FinalizeResult,
+  GetResult,
+  MembershipOutcome,
+  MembershipRequest,
+  MemberPhase,
+  NodeInfo,
+  NotReadyReason,
+  PutResult,
+  SnapshotExport,
+} from './types.ts'
+import { transferBeforeStop } from './cluster/shutdown-transfer.ts'
+import type { MemberOptions } from './member-options.ts'
+import {
+  commonLevel,
+  compactionResult,
+  deleteResult,
+  finalizeResult,
+  getResult,
+  putResult,
+  finalizedLevel,
+} from './requests/outcomes.ts'
+import { LeaderWatch } from './cluster/leader-watch.ts'
+import { Leases } from './requests/leases.ts'
+import { Membership, type MembershipCall } from './cluster/membership.ts'
+import { Publisher } from './cluster/publisher.ts'
+import { type Recovered, recordIdentity, recover, restoreState } from './start/recovery.ts'
+import { Requests } from './requests/requests.ts'
+import type { MemberView, ServingMember } from './facade.ts'
+import { Snapshotter } from './snapshots/snapshotter.ts'
+import { StateCheck } from './state-check/state-check.ts'
+import { Expirer } from './time/expirer.ts'
+import {
+  compactsAtQuota,
+  type MemberStatus,
+  memberStatus,
+  memberViews,
+  whyNotReady,
+} from './status.ts'
+import { quotaBytesOf, targetBytesOf } from './space.ts'
+import { Ticker } from './loop/ticker.ts'
+import { transferLeader } from './cluster/transfer.ts'
+import { Watching } from './requests/watching.ts'
+import { TIME_LEVEL } from '../apply/request.ts'
+import { retryIfFreed } from '../wal/reclaim-space.ts'
+import { Yielder } from './yielder.ts'
+import { Proposals } from './requests/proposals.ts'
+import { Reads } from './requests/reads.ts'
+import { ClusterClock } from './time/cluster-clock.ts'
+
+export class Member implements MemberView, ServingMember {
+  readonly #options: MemberOptions
+  /**
+   * This omits the initial state and entries, which must be freed once they are replaced or
+   * dropped.
+   */
+  readonly #recovered: Omit<Recovered, 'stateMachine' | 'raftInitial'>
+  readonly #queues: Queues
+  /** The entry point for clients' writes and reads. */
+  readonly requests: Requests
+  readonly access: Access
+  readonly watching: Watching
+  readonly leases: Leases
+  readonly firstLevel: FirstLevel
+  readonly #applier: Applier
+  readonly #ticker: Ticker
+  readonly #driver: Driver
+  /** Exchanges and checks disk evidence whenever a connection to a peer opens. */
+  readonly lostDiskDetector: LostDiskDetector
+  readonly #gate: BootstrapGate
+  readonly #snapshotter: Snapshotter
+  readonly exporter: Exporter
+  readonly feed: LogFeed
+  readonly #publisher: Publisher
+  readonly #compactor: AutoCompactor
+  readonly #expirer: Expirer
+  readonly stateCheck: StateCheck
+  #state: MemberPhase = 'recovering'
+  #lastLeader: MemberId | undefined
+  readonly #leaderWatch: LeaderWatch
+  /** Makes membership changes while this member leads. */
+  readonly membership: Membership
+  readonly clusterChanges: ClusterChanges
+  readonly #changeListeners = new Set<() => void>()
+  #isRemoved = false
+  #term: Term | undefined
+  #appliedTerm: Term | undefined
+
+  /** Reads the data directory and builds the member. Nothing runs or listens yet. */
+  static async open(options: MemberOptions): Promise<Member> {
+    return withRecovered(options, (parts, recovered) => new Member(parts, recovered))
+  }
+
+  private constructor(options: MemberOptions, recovered: Recovered) {
+    const { settings } = options
+    const { identity } = options.directory
+    this.#options = options
+    const { stateMachine, raftInitial, ...kept } = recovered
+    this.#recovered = kept
+    this.#queues = createQueues(options, () => this.#expirer.delaysReads())
+    this.#applier = new Applier(
+      {
+        ...options,
+        ...this.#queues,
+        tailBytesMax: settings.tailBytesMax,
+        onApplied: (entries) => this.#onApplied(entries),
+        onOutcome: (outcome) => this.#onOutcome(outcome),
+        onPaused: () => this.stateCheck.replacing(),
+        onInstalled: () => this.#onInstalled(),
+      },
+      { stateMachine, entries: raftInitial.entries },
+    )
+    this.watching = new Watching(options.timers, stateMachine.store)
+    this.#ticker = createTicker(options)
+    this.#driver = this.#createDriver(raftInitial)
+    const parts = {
+      id: identity.memberId,
+      driver: this.#driver,
+      ticker: this.#ticker,
+      ...this.#queues,
+      stateMachine: () => this.stateMachine,
+      onFailure: (error: unknown) => this.#fail(error),
+    }
+    const [wake, isLeader] = [() => this.#driver.wake(), () => this.leader === this.memberId]
+    this.requests = new Requests({ ...options, ...parts, wake, isLeader })
+    const proposing = { ...parts, requests: this.requests }
+    this.access = createAccess(options, proposing)
+    const { lostDiskDetector, gate } = createGate(options, recovered, parts)
+    this.lostDiskDetector = lostDiskDetector
+    this.#gate = gate
+    this.#snapshotter = createSnapshotter(options, recovered, parts)
+    const exporting = { clusterId: identity.clusterId, isBusy: () => this.pendingCount > 0 }
+    this.exporter = new Exporter({ ...options, ...parts, ...exporting })
+    const stored = { wal: recovered.wal, snapshotter: this.#snapshotter }
+    this.feed = new LogFeed({ ...options, ...parts, ...stored, member: this })
+    this.#leaderWatch = new LeaderWatch(options.timers)
+    const confirm = (call: CallOptions) => this.requests.confirm('linearizable', call)
+    this.membership = new Membership({ ...options, ...parts, token: identity.token, confirm })
+    const [isRunning, isRemoved] = [() => this.#state === 'running', () => this.#isRemoved]
+    const changing = { member: this, confirm, isRunning, isRemoved }
+    this.clusterChanges = new ClusterChanges({ ...options, ...changing })
+    this.#compactor = new AutoCompactor({ ...options, ...parts })
+    this.leases = new Leases({ ...options, ...parts })
+    this.firstLevel = createFirstLevel(options, proposing)
+    this.#publisher = createPublisher(options, proposing)
+    this.#expirer = new Expirer({ ...options, ...parts })
+    const checking = { applier: this.#applier, onDiverged: () => this.#onDiverged() }
+    this.stateCheck = new StateCheck({ ...options, ...proposing, ...checking })
+  }
+
+  get identity(): Identity {
+    return this.#options.directory.identity
+  }
+
+  get stateMachine(): StateMachine {
+    return this.#applier.stateMachine
+  }
+
+  get clusterId(): string {
+    return this.identity.clusterId
+  }
+
+  get memberId(): MemberId {
+    return this.identity.memberId
+  }
+
+  get term(): number {
+    return this.#driver.raft.term
+  }
+
+  get leader(): MemberId | undefined {
+    return this.#driver.leader
+  }
+
+  get leaderSilenceMs(): number {
+    return this.#driver.leaderSilenceMs
+  }
+
+  get refusal(): RaftbaseError | undefined {
+    return this.#driver.refusal
+  }
+
+  clusterTimeMs(): number {
+    return this.#driver.clusterClock.nowMs()
+  }
+
+  get isLearner(): boolean {
+    return this.clusterChanges.isLearner
+  }
+
+  get driver(): Driver {
+    return this.#driver
+  }
+
+  /** Records in the data directory that this member was removed. */
+  markRemoved(): Promise<void> {
+    return this.#options.directory.markRemoved()
+  }
+
+  /** The number of requests that wait for their outcome. */
+  get pendingCount(): number {
+    return this.#queues.proposals.count + this.#queues.reads.count
+  }
+
+  get snapshotIndex(): number {
+    return this.#snapshotter.index
+  }
+
+  /** True while a snapshot is being written to this member's disk. */
+  get isSavingSnapshot(): boolean {
+    return this.#snapshotter.isSaving
+  }
+
+  /** Opens the peer listeners and takes part in the cluster. Rejects with ADDRESS_IN_USE. */
+  async start(): Promise<void> {
+    setPeers(this.#options, this.stateMachine)
+    await this.#options.transport.start(this.#gate)
+    this.feed.start()
+    this.#driver.start()
+    this.#gate.start()
+    this.lostDiskDetector.start()
+    this.#compactor.start()
+    this.stateCheck.start()
+    this.leases.wake()
+    this.#setState('running')
+    if (this.stateMachine.removed.has(this.identity.memberId)) this.#onRemoved()
+  }
+
+  /**
+   * Transfers leadership if this member leads and another voter can take over. Resolves at the
+   * latest after `timeoutMs`.
+   */
+  transferBeforeStop(timeoutMs: number): Promise<void> {
+    return transferBeforeStop({
+      ...this.#options,
+      timeoutMs,
+      isLeader: () => this.#driver.leader === this.identity.memberId,
+      hasOthers: () => this.#driver.raft.confState.voters.length > 1,
+      transfer: (attemptMs) => this.transferLeader(undefined, { timeoutMs: attemptMs }),
+    })
+  }
+
+  /** Called when the option `locate` has other results. */
+  relocatePeers(): void {
+    setPeers(this.#options, this.stateMachine)
+  }
+
+  /** Also dials these URLs of peers, by member ID, until the record of any member changes. */
+  suggestPeerUrls(urls: ReadonlyMap<string, readonly string[]>): void {
+    const recorded = (id: MemberId) => this.stateMachine.members.get(id)?.peerUrls ?? []
+    const locate = (id: MemberId) => [...new Set([...(urls.get(id) ?? []), ...recorded(id)])]
+    setPeers({ ...this.#options, locate }, this.stateMachine)
+  }
+
+  /** True once this member knows that its removal is committed, from its log or from a peer. */
+  get isRemoved(): boolean {
+    return this.#isRemoved
+  }
+
+  /** Called when a peer reports that this member was removed from the cluster. */
+  onRemovalReported(): void {
+    this.#onRemoved()
+  }
+
+  /**
+   * Fails every waiting request, finishes pending disk writes, closes the peer connections and the
+   * log, and releases the data directory.
+   */
+  async stop(graceMs: number): Promise<void> {
+    this.#setState('stopping')
+    this.#publisher.stop()
+    this.#compactor.stop()
+    this.#expirer.stop()
+    this.requests.quotaCompactor.stop()
+    this.stateCheck.stop()
+    this.watching.stop()
+    this.lostDiskDetector.stop()
+    this.firstLevel.stop()
+    this.feed.stop()
+    const error = new RaftbaseError('SHUTTING_DOWN', 'the member is stopping')
+    this.leases.close(error)
+    this.#queues.proposals.close(error)
+    this.#queues.reads.close(error)
+    await this.#gate.stop()
+    await this.#driver.stop()
+    this.exporter.stop()
+    await this.#snapshotter.stop()
+    await this.#options.transport.stop(graceMs)
+    await this.#recovered.wal.close()
+    await this.#recovered.directoryIds.settled()
+    await this.stateCheck.settled()
+    if (this.#gate.isUnused) await this.#options.directory.clearLog()
+    await this.#options.directory.release()
+  }
+
+  put(
+    { key, value, ttlMs = 0 }: { key: Uint8Array; value: Uint8Array; ttlMs?: number },
+    options: CallOptions,
+  ): Promise<PutResult> {
+    return this.requests.propose({ type: 'put', key, value, ttlMs }, options, putResult)
+  }
+
+  delete({ key }: { key: Uint8Array }, options: CallOptions): Promise<DeleteResult> {
+    return this.requests.propose({ type: 'deleteRange', key }, options, deleteResult)
+  }
+
+  compact(request: { revision: number }, options: CallOptions): Promise<CompactionResult> {
+    return this.requests.propose({ type: 'compaction', ...request }, options, compactionResult)
+  }
+
+  async get(
+    request: { key: Uint8Array; consistency: Consistency; revision?: number },
+    options: CallOptions,
+  ): Promise<GetResult> {
+    await this.requests.confirm(request.consistency, options)
+    this.access.mustHave(options.caller, { type: 'read', key: request.key })
+    return getResult(this, request)
+  }
+
+  async exportSnapshot(
+    request: { consistency: Consistency },
+    options: CallOptions,
+  ): Promise<SnapshotExport> {
+    await this.requests.confirm(request.consistency, options)
+    this.access.mustHave(options.caller, ROOT)
+    return this.exporter.open()
+  }
+
+  readLog(request: LogRequest, options: CallOptions): Promise<LogPage> {
+    return this.feed.read(request, options)
+  }
+
+  transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId> {
+    const member = { id: this.memberId, driver: this.#driver, leaderWatch: this.#leaderWatch }
+    return transferLeader(member, target, options)
+  }
+
+  changeMembership(request: MembershipRequest, call: MembershipCall): Promise<MembershipOutcome> {
+    return this.membership.request(request, call)
+  }
+
+  async finalize(request: FinalizeRequest, options: CallOptions): Promise<FinalizeResult> {
+    const { level = commonLevel(this.stateMachine), expectedEpoch: epoch } = request
+    return this.requests.propose({ type: 'finalize', level, epoch }, options, (result) =>
+      finalizeResult(result, this.stateMachine, level),
+    )
+  }
+
+  nodes(): readonly NodeInfo[] {
+    const { transport } = this.#options
+    const isReachable = (id: MemberId) => id === this.memberId || transport.peerStatus(id).connected
+    return memberViews({ stateMachine: this.stateMachine, leader: this.leader, isReachable })
+  }
+
+  status(): MemberStatus {
+    const { attributes, settings, transport } = this.#options
+    return memberStatus({
+      identity: this.identity,
+      version: attributes.version,
+      state: this.#state,
+      raft: this.#driver.raft,
+      stateMachine: this.stateMachine,
+      snapshotIndex: this.#snapshotter.index,
+      quotaBytes: quotaBytesOf(this.stateMachine, settings),
+      compactsAtQuota: compactsAtQuota(this.stateMachine, settings),
+      canMakeSpace: () => this.requests.quotaCompactor.canMakeSpace(0),
+      isDiskFull: this.#driver.isDiskFull,
+      connectionTo: (peer) => transport.peerStatus(peer),
+    })
+  }
+
+  isReady(): boolean {
+    return this.notReadyReason() === undefined
+  }
+
+  notReadyReason(): NotReadyReason | undefined {
+    if (this.#state !== 'running') return this.#state
+    const { raft, leader } = this.#driver
+    const reason = whyNotReady(this.memberId, this.stateMachine, { ...raft.status(), leader })
+    return reason ?? (this.refusal === undefined ? undefined : 'catchingUp')
+  }
+
+  tickAgeMs(): number | undefined {
+    return this.#state === 'running' ? this.#ticker.ageMs : undefined
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#changeListeners.add(listener)
+    return () => this.#changeListeners.delete(listener)
+  }
+
+  /**
+   * True if this member has evidence that `id` once participated. If that member has a blank disk
+   * now, it has lost data.
+   */
+  hasTakenPart(id: MemberId): boolean {
+    const { members, removed } = this.stateMachine
+    if (removed.has(id) || (members.get(id)?.version ?? '') !== '') return true
+    return this.lostDiskDetector.hasHeard(id)
+  }
+
+  /** True if the log is as empty as that of a new cluster. */
+  get isBlank(): boolean {
+    return this.#driver.raft.status().lastIndex <= this.#recovered.beginsAt
+  }
+
+  // Internals
+
+  #onSoftState(state: SoftState): void {
+    this.#leaderWatch.onSoftState(state)
+    if (state.leader !== undefined && state.leader !== this.#lastLeader) {
+      this.#lastLeader = state.leader
+      this.#options.metrics?.leaderChanged()
+    }
+    if (state.leader !== undefined) {
+      this.#publisher.wake()
+      this.#expirer.wake()
+      this.firstLevel.changed()
+    }
+    this.#changed()
+  }
+
+  #onHardState({ term }: HardState): void {
+    if (term === this.#term) return
+    this.#term = term
+    this.#changed()
+  }
+
+  #onApplied(entries: number): void {
+    this.#options.metrics?.applied(entries)
+    this.watching.applied()
+    this.#publisher.applied()
+    this.#expirer.wake()
+    this.requests.quotaCompactor.applied()
+    const { appliedTerm } = this.stateMachine
+    if (appliedTerm === this.#appliedTerm) return
+    // After the first entry of a new leader, this member may be ready.
+    this.#appliedTerm = appliedTerm
+    this.#changed()
+  }
+
+  #onOutcome(outcome: ApplyOutcome): void {
+    this.access.applied(outcome)
+    this.requests.storedShares.applied(outcome)
+    if (outcome.type === 'memberAttributes') setPeers(this.#options, this.stateMachine)
+    if (outcome.type === 'alarm') this.#changed()
+    if (outcome.type === 'memberAttributes' || outcome.type === 'finalize')
+      this.firstLevel.changed()
+    if (outcome.type === 'leaseGrant' || outcome.type === 'leaseRevoke')
+      this.leases.applied(outcome)
+  }
+
+  #onInstalled(): void {
+    this.access.changed()
+    this.requests.storedShares.installed()
+    this.watching.installed(this.stateMachine.store)
+    this.firstLevel.changed()
+    this.leases.wake()
+  }
+
+  #onConfChanged(): void {
+    setPeers(this.#options, this.stateMachine)
+    this.membership.changed()
+    if (this.stateMachine.removed.has(this.identity.memberId)) this.#onRemoved()
+    this.#changed()
+  }
+
+  /**
+   * Reports this member's removal once, after a delay that lets the change itself reach the peers.
+   */
+  #onRemoved(): void {
+    if (this.#isRemoved) return
+    this.#isRemoved = true
+    const { timers, settings, onRemoved } = this.#options
+    const { tickMs, raft } = settings
+    // A leader that removed itself still has to tell the others that this is committed (§4.2.2).
+    timers.after(raft.electionTicks * tickMs, () => onRemoved?.())
+  }
+
+  #onDiverged(): void {
+    this.#driver.halt()
+    this.#snapshotter.halt()
+    this.#expirer.stop()
+    this.exporter.stop()
+    this.watching.stop()
+    this.#setState('failed')
+  }
+
+  #setState(state: MemberPhase): void {
+    this.#state = state
+    this.#changed()
+  }
+
+  #changed(): void {
+    this.clusterChanges.wake()
+    for (const listener of this.#changeListeners) listener()
+  }
+
+  #fail(error: unknown): void {
+    this.#setState('failed')
+    this.#options.onFailure(error)
+  }
+
+  #createDriver(initial: InitialState): Driver {
+    return createDriver(this.#options, initial, {
+      wal: this.#recovered.wal,
+      applier: this.#applier,
+      ...this.#queues,
+      snapshotter: () => this.#snapshotter,
+      beforeInstall: () => this.stateCheck.markCopy(),
+      ticker: this.#ticker,
+      onSoftState: (state) => this.#onSoftState(state),
+      onHardState: (state) => this.#onHardState(state),
+      onConfChanged: () => this.#onConfChanged(),
+      onLagChanged: () => this.#changed(),
+      leases: () => this.leases,
+      onHashMessage: (from, message) => this.stateCheck.onMessage(from, message),
+      onMemberMessage: (from, message) => this.clusterChanges.onMessage(from, message),
+      onFailure: (error) => this.#fail(error),
+    })
+  }
+}
+
+interface Queues {
+  /** The writes that wait for their entry to be applied. */
+  readonly proposals: Proposals<ApplyResult>
+  /** The reads that wait for the leader's confirmation. */
+  readonly reads: Reads
+}
+
+/** Reads the data directory for `build`, and releases the directory if either of them fails. */
+async function withRecovered<T>(
+  options: MemberOptions,
+  build: (options: MemberOptions, recovered: Recovered) => T,
+): Promise<T> {
+  try {
+    const recovered = await recover({
+      ...options,
+      isUnrecorded: mustQueryInitialPeers(options),
+      onFsync: (durationMs, bytes) => options.metrics?.fsynced(durationMs, bytes),
+    })
+    return build({ ...options, directory: withSpaceReclaim(options, recovered) }, recovered)
+  } catch (error) {
+    await options.directory.release()
+    throw error
+  }
+}
+
+/**
+ * On a full disk, the data directory's marker files also take priority over the log that is held
+ * for an archiver.
+ */
+function withSpaceReclaim(
+  { directory }: MemberOptions,
+  { wal }: Recovered,
+): MemberOptions['directory'] {
+  const reclaimSpace = () => wal.dropHeld()
+  return {
+    ...directory,
+    markRemoved: () => retryIfFreed(reclaimSpace, () => directory.markRemoved()),
+    markCopy: () => retryIfFreed(reclaimSpace, () => directory.markCopy()),
+    markDiverged: (evidence) => retryIfFreed(reclaimSpace, () => directory.markDiverged(evidence)),
+  }
+}
+
+/** A joining member talks to its first peers until its state has the members. */
+function setPeers(options: MemberOptions, { members }: StateMachine): void {
+  const { transport, directory, joinPeers = [], locate } = options
+  const others = [...members.values()].filter(({ id }) => id !== directory.identity.memberId)
+  const peers = members.size === 0 ? joinPeers : others
+  transport.setPeers(locate ? peers.map((peer) => ({ ...peer, peerUrls: locate(peer.id) })) : peers)
+}
+
+function createQueues(options: MemberOptions, isDelayed: () => boolean): Queues {
+  const { clock, settings, origin, metrics } = options
+  const { readsMax, readRetryMs: retryMs } = settings
+  return {
+    proposals: new Proposals({
+      clock,
+      limits: settings,
+      onFailed: () => metrics?.proposalFailed(),
+    }),
+    reads: new Reads({ clock, readsMax, retryMs, origin, metrics, isDelayed }),
+  }
+}
+
+function createTicker({ clock, settings, metrics }: MemberOptions): Ticker {
+  const { tickMs, raft } = settings
+  const onLeaderTicks = (ticks: number): void => {
+    if (ticks > 2 * raft.heartbeatTicks) metrics?.count('lateHeartbeat')
+  }
+  return new Ticker({ clock, tickMs, followerTicksMax: raft.heartbeatTicks, onLeaderTicks })
+}
+
+type DriverDependencies =
+  | 'id'
+  | 'origin'
+  | 'beatsAtOnce'
+  | 'stampsEveryBatch'
+  | 'raft'
+  | 'transport'
+  | 'clock'
+  | 'clusterClock'
+  | 'timers'
+  | 'log'
+  | 'heartbeatMs'
+  | 'batchBytesMax'
+  | 'targetBytes'
+  | 'unappliedBytesMax'
+  | 'fsyncSlowMs'
+  | 'fsyncHungMs'
+  | 'restore'
+
+function createDriver(
+  options: MemberOptions,
+  initial: InitialState,
+  member: Omit<DriverOptions, DriverDependencies>,
+): Driver {
+  const { directory, origin, settings, transport, clock, testClock, timers, log, prng } = options
+  const id = directory.identity.memberId
+  const { batchBytesMax, fsyncSlowMs, fsyncHungMs } = settings
+  return new Driver({
+    ...member,
+    id,
+    origin,
+    beatsAtOnce: options.beatsAtOnce === true,
+    stampsEveryBatch: testClock !== undefined,
+    raft: new RawNode({ config: { ...settings.raft, id }, prng, initial }),
+    clusterClock: new ClusterClock({
+      id: options.directory.identity.memberId,
+      clock: testClock ?? clock,
+      transport,
+      log,
+      stateMachine: () => member.applier.stateMachine,
+      intervalMs: testClock === undefined ? settings.clockIntervalMs : 0,
+      onSkew: (skewMs) => options.metrics?.clockCompared(skewMs),
+    }),
+    transport,
+    clock,
+    timers,
+    log,
+    heartbeatMs: settings.raft.heartbeatTicks * settings.tickMs,
+    batchBytesMax,
+    targetBytes: () => targetBytesOf(member.applier.stateMachine, settings),
+    unappliedBytesMax: settings.unappliedBytesMax,
+    fsyncSlowMs,
+    fsyncHungMs,
+    restore: (chunks) => restoreState(chunks, new Yielder(clock, timers), settings.knownLevel),
+  })
+}
+
+function createAccess(
+  { directory, initialMembers, clock, logins, settings }: MemberOptions,
+  member: {
+    readonly driver: Driver
+    readonly requests: Requests
+    readonly stateMachine: () => StateMachine
+  },
+): Access {
+  const { driver, requests, stateMachine } = member
+  const id = directory.identity.memberId
+  const index = driver.raft.status().lastIndex
+  const isKnown = ({ members, removed }: StateMachine) => members.has(id) || removed.has(id)
+  return new Access({
+    stateMachine,
+    requests,
+    clock,
+    logins,
+    // During an election, a token that is newer than the state here waits for the next leader.
+    hasLeader: () => driver.leaderSilenceMs < settings.raft.electionTicks * settings.tickMs,
+    isNewcomer: () => initialMembers.length === 0 && !isKnown(stateMachine()),
+    start: { index, term: driver.raft.termAt(index) ?? 0 },
+  })
+}
+
+/** Creates the checks that sit between the transport and the core. */
+function createGate(
+  options: MemberOptions,
+  { directoryIds }: Recovered,
+  member: {
+    readonly driver: Driver
+    readonly ticker: Ticker
+    readonly stateMachine: () => StateMachine
+    readonly onFailure: (error: unknown) => void
+  },
+): { readonly lostDiskDetector: LostDiskDetector; readonly gate: BootstrapGate } {
+  const { driver, ticker, stateMachine, onFailure } = member
+  const { transport, timers, log, directory } = options
+  const lostDiskDetector: LostDiskDetector = new LostDiskDetector({
+    directoryIds,
+    raft: driver.raft,
+    transport,
+    timers,
+    log,
+    directory,
+    // A store begins at revision 1.
+    hasKeys: () => stateMachine().store.revision > 1,
+    onDiskLost: (knownBy) => gate.onDiskLost(knownBy),
+    onFailure: (error) => gate.fail(error),
+  })
+  const gate = new BootstrapGate({
+    member: options,
+    core: driver,
+    ticker,
+    recordContact: (peer) => lostDiskDetector.recordContact(peer),
+    record: () => recordIdentity(directory, directoryIds),
+    onFailure,
+  })
+  return { lostDiskDetector, gate }
+}
+
+function createSnapshotter(
+  options: MemberOptions,
+  { snapshots, wal, snapshotIndex, replayedBytes }: Recovered,
+  member: {
+    readonly driver: Driver
+    readonly stateMachine: () => StateMachine
+    readonly onFailure: (error: unknown) => void
+  },
+): Snapshotter {
+  const { transport, clock, timers, log, settings } = options
+  const { driver, stateMachine, onFailure } = member
+  return new Snapshotter({
+    snapshots,
+    transport,
+    clock,
+    timers,
+    log,
+    clusterId: options.directory.identity.clusterId,
+    stateMachine,
+    releaseLog: (index) => wal.release(index),
+    persistedUpTo: (index) => driver.persistedUpTo(index),
+    onSnapStatus: (peer, ok) => driver.snapStatus(peer, ok),
+    onFailure,
+    onSaved: (durationMs) => options.metrics?.snapshotSaved(durationMs),
+    snapshotLogBytes: () => settings.snapshotLogBytes,
+    index: snapshotIndex,
+    replayedBytes,
+  })
+}
+
+function createPublisher(
+  { directory, attributes, settings, timers, log }: MemberOptions,
+  member: {
+    readonly stateMachine: () => StateMachine
+    readonly requests: Requests
+  },
+): Publisher {
+  const { memberId: id, name } = directory.identity
+  const call = { timeoutMs: settings.publishTimeoutMs }
+  return new Publisher({
+    record: { id, name, level: settings.knownLevel, ...attributes },
+    recorded: () => member.stateMachine().members.get(id),
+    lacksLineage: () => {
+      const { level, lineage } = member.stateMachine()
+      return level >= TIME_LEVEL && lineage === undefined
+    },
+    propose: (request) => member.requests.propose(request, call, (result) => result),
+    timers,
+    log,
+  })
+}
+
+function createFirstLevel(
+  { directory, settings, timers, log }: MemberOptions,
+  member: {
+    readonly driver: Driver
+    readonly stateMachine: () => StateMachine
+    readonly requests: Requests
+  },
+): FirstLevel {
+  const call = { timeoutMs: settings.publishTimeoutMs, caller: OWN_WORK }
+  return new FirstLevel({
+    ...member,
+    settings,
+    isLeader: () => member.driver.leader === directory.identity.memberId,
+    raise: (level) =>
+      member.requests.propose({ type: 'finalize', level, epoch: undefined }, call, finalizedLevel),
+    timers,
+    log,
+  })
+}

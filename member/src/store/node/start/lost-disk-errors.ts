@@ -1,0 +1,43 @@
+// The errors and status texts, with cause and remedy, for a member whose disk has lost its votes or
+// acknowledged entries.
+
+import { RaftbaseError } from '../../../../../lib/errors.ts'
+import type { Identity } from '../identity.ts'
+import type { DataDirectoryStatus } from '../types.ts'
+
+/** The kind of data directory under a member that its peers know from another directory. */
+export type LostDiskKind = 'blank' | 'restored' | 'another'
+
+const DESCRIPTIONS: Readonly<Record<LostDiskKind, string>> = {
+  blank: 'is blank',
+  restored: 'begins with a restored snapshot',
+  another: 'is not the one it had',
+}
+
+/** Returns the directory status of a member that has learned from a peer that its disk was lost. */
+export function awaitingReplacement(
+  { name, memberId }: Pick<Identity, 'name' | 'memberId'>,
+  peer?: string,
+  directory: LostDiskKind = 'blank',
+): DataDirectoryStatus {
+  const who = peer === undefined ? 'the cluster knows' : `${peer} knows`
+  return {
+    state: 'AwaitingReplacement',
+    code: 'AWAITING_REPLACEMENT',
+    detail: `member ${memberId} has already been bootstrapped: the data directory ${DESCRIPTIONS[directory]}, but ${who} ${name} as a member; it has to be replaced under a new id, unless its data is elsewhere: check -data-dir`,
+  }
+}
+
+/** The directory is the member's own, but in an earlier state. */
+export function olderThanAcknowledged(details: {
+  readonly acknowledged: number
+  readonly lastIndex: number
+  /** The peer that saw the acknowledgement. */
+  readonly knownBy?: string
+  readonly term?: number
+  readonly ownTerm?: number
+}): RaftbaseError {
+  const message =
+    'the data directory holds less than this member has acknowledged: an earlier copy was put back, or the disk lost fsynced writes; the member has to be replaced under a new id'
+  return new RaftbaseError('WAL_CORRUPT', message, { details })
+}

@@ -1,0 +1,186 @@
+// Listens, connects and sends HTTP/1.1 requests. Only this file and the injected tls.ts give the
+// transport access to the network.
+
+import { type LookupAddress, type LookupOptions, lookup } from 'node:dns'
+import {
+  request,
+  type ClientRequest,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type Server,
+  type ServerResponse,
+} from 'node:http'
+import { type LookupFunction, type Socket, type TcpNetConnectOpts, connect } from 'node:net'
+import type { CertificateRefusal } from '../../../../lib/tls/validation.ts'
+import { Listener, type ListenerOptions } from '../../net/listener/listener.ts'
+import type { SecureServer, SecureServerOptions } from '../../net/tls/secure-server.ts'
+import { AddressOrder } from './address-order.ts'
+
+export { createServer } from 'node:http'
+export type { ClientRequest, IncomingHttpHeaders, IncomingMessage, Server, ServerResponse, Socket }
+
+export interface PeerNetwork {
+  /** Returns a listener that has no address yet. It speaks TLS if `handshakes` is given. */
+  createListener(options: ListenerOptions, handshakes: Handshakes | undefined): PeerPort
+  /**
+   * Starts to connect to a peer URL. Failures arrive as socket errors, but an unsupported URL
+   * throws.
+   */
+  connect(url: URL): Socket
+  /** Returns a rejection unless the connection's certificate fits a member with these URLs. */
+  validatePeer?(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
+}
+
+export type PeerPort = Pick<Listener, 'listen' | 'address' | 'close'>
+
+/** The limits of TLS handshakes, and how refusals are sent and reported. */
+export type Handshakes = Pick<
+  SecureServerOptions,
+  'onRefused' | 'refusalText' | 'handshakeTimeoutMs' | 'handshakesMax'
+>
+
+/** The TLS layer of a PeerNetwork, which tls.ts implements. */
+export interface PeerSecurity {
+  createServer(handshakes: Handshakes): SecureServer
+  connect(options: TcpNetConnectOpts | { readonly path: string; readonly host: string }): Socket
+  validatePeer(socket: Socket, peerUrls: readonly string[]): CertificateRefusal | undefined
+}
+
+/**
+ * Returns a TCP network that uses TLS for https URLs. Names are resolved again for each connection,
+ * and concurrent lookups of a name are shared.
+ */
+export function tcpNetwork(security?: PeerSecurity, lookupOne?: Lookup): PeerNetwork {
+  const lookupShared = sharedLookup(lookupOne)
+  const order = new AddressOrder()
+  const lookupSorted: LookupFunction = (host, options, callback) =>
+    lookupShared(host, options, (error, address, family) => {
+      callback(error, Array.isArray(address) ? order.sort(host, address) : address, family)
+    })
+  return {
+    createListener(options, handshakes) {
+      if (handshakes === undefined) return new Listener(options)
+      if (security === undefined) throw new TypeError('a secure listener without certificates')
+      return new Listener({ ...options, tls: security.createServer(handshakes) })
+    },
+    connect(url) {
+      const isSecure = url.protocol === 'https:'
+      if (url.protocol !== 'http:' && !isSecure) {
+        throw new TypeError(`scheme of ${url.protocol}// is neither http nor https`)
+      }
+      const host = url.hostname.replace(/^\[|\]$/g, '')
+      const port = url.port === '' ? (isSecure ? 443 : 80) : Number(url.port)
+      const options = { host, port, noDelay: true, lookup: lookupSorted }
+      const dialer = isSecure ? security : { connect }
+      if (dialer === undefined) throw new TypeError('https without certificates')
+      const onFailed = (address: string): void => order.failed(host, address)
+      return dialer
+        .connect(options)
+        .on('connectionAttemptFailed', onFailed)
+        .on('connectionAttemptTimeout', onFailed)
+    },
+    validatePeer: (socket, peerUrls) => security?.validatePeer(socket, peerUrls),
+  }
+}
+
+/**
+ * Returns a network with TCP and Unix sockets, only for a member that listens on a Unix socket
+ * itself. Peer URLs are external input, and must not lead other members to their machine's sockets.
+ */
+export function unixNetwork(security?: PeerSecurity): PeerNetwork {
+  const tcp = tcpNetwork(security)
+  return {
+    ...tcp,
+    connect(url) {
+      const path = url.host + url.pathname
+      if (url.protocol === 'unix:') return connect({ path })
+      if (url.protocol !== 'unixs:') return tcp.connect(url)
+      if (security === undefined) throw new TypeError('unixs without certificates')
+      return security.connect({ path, host: certifiedHost(url) })
+    },
+  }
+}
+
+/**
+ * Returns the host that a peer URL's certificate must be valid for: localhost for an absolute path.
+ */
+export function certifiedHost({ hostname }: URL): string {
+  return hostname === '' ? 'localhost' : hostname.replace(/^\[|\]$/g, '')
+}
+
+/**
+ * Starts an HTTP/1.1 request on `socket`, which closes after the response. It ignores redirects.
+ */
+export function requestOn(
+  socket: Socket,
+  options: { url: URL; method: string; path: string; headers: OutgoingHttpHeaders },
+): ClientRequest {
+  return request({
+    createConnection: () => socket,
+    method: options.method,
+    path: options.path,
+    headers: { Host: options.url.host || 'localhost', ...options.headers },
+    maxHeaderSize: HEADER_BYTES_MAX,
+  })
+}
+
+/** Limits the headers of a request or response. The initial cluster is the largest of them. */
+export const HEADER_BYTES_MAX = 16 * 1024
+
+/** Limits the dials that wait for one lookup. */
+const LOOKUP_CALLBACKS_MAX = 16
+
+type LookupCallback = Parameters<LookupFunction>[2]
+
+/** Limits concurrent lookups, so that the disk always gets one of the pool's four threads. */
+const LOOKUPS_MAX = 2
+
+/** The system's DNS lookup, or a test's replacement. */
+export type Lookup = (
+  hostname: string,
+  options: LookupOptions,
+  callback: (
+    error: NodeJS.ErrnoException | null,
+    address: string | LookupAddress[],
+    family?: number,
+  ) => void,
+) => void
+
+/**
+ * Limits DNS lookups to one per name and two in total. An unresponsive name server blocks a thread
+ * of libuv's pool, which the disk also needs. The queue is bounded by the number of peer URLs.
+ */
+export function sharedLookup(lookupOne: Lookup = lookup): LookupFunction {
+  const waiting = new Map<string, LookupCallback[]>()
+  const queue: (() => void)[] = []
+  let running = 0
+  const runNext = (): void => {
+    if (running >= LOOKUPS_MAX) return
+    const run = queue.shift()
+    if (run === undefined) return
+    running++
+    run()
+  }
+  return (hostname: string, options: LookupOptions, callback: LookupCallback) => {
+    const key = `${hostname} ${options.family ?? 0} ${options.all === true}`
+    const callbacks = waiting.get(key)
+    if (callbacks !== undefined) {
+      // The oldest callbacks belong to dials that have timed out.
+      if (callbacks.length >= LOOKUP_CALLBACKS_MAX) callbacks.shift()
+      callbacks.push(callback)
+      return
+    }
+    waiting.set(key, [callback])
+    queue.push(() => {
+      lookupOne(hostname, options, (error, address, family) => {
+        running--
+        const answered = waiting.get(key) ?? []
+        waiting.delete(key)
+        runNext()
+        for (const answer of answered) answer(error, address, family)
+      })
+    })
+    runNext()
+  }
+}

@@ -1,0 +1,301 @@
+// The archiver: three tasks that follow the log, take bases and clean up. None waits for another's
+// uploads, and each retries its own failures. Time, cluster and storage arrive through the options,
+// so the simulator runs this code unchanged.
+
+import type { ArchiveReport } from '../../../../lib/contracts/archive-report.ts'
+import type { Timers } from '../../../../lib/clock.ts'
+import { defined } from '../../../../lib/defined.ts'
+import { BackupFailure, describeFailure, isFailure } from '../backup/failure.ts'
+import { checkFile } from './base-file.ts'
+import { isBase, sizeOf, timelineOf, toPoint, toSpan } from './catalog.ts'
+import { type FollowerOptions, LogFollower } from './log-follower.ts'
+import { findExpired, isBaseDue, listingPauseMs } from './policy.ts'
+import type { BaseOffer } from './ports.ts'
+import type { TimelineWriter } from './timeline-writer.ts'
+
+const TASKS = ['log', 'base', 'cleanup'] as const
+type Task = (typeof TASKS)[number]
+
+const POLL_MS = 250
+const RETRY_MS_MAX: Readonly<Record<Task, number>> = { log: 1000, base: 30_000, cleanup: 30_000 }
+/** An uploaded base waits this long for the archived log to reach it. */
+const BASE_WAIT_MS = 20_000
+/** Only every so many cleanups look for leftovers, because that costs a request. */
+const CLEANUPS_PER_SWEEP = 60
+const SKEW_MS_MAX = 2000
+
+export interface ArchiverOptions extends FollowerOptions {
+  readonly timers: Timers
+  /** If true, a failure that is not retryable ends the archiver, as long as it has no timeline. */
+  readonly failsFast: boolean
+}
+
+export class Archiver {
+  readonly #options: ArchiverOptions
+  readonly #follower: LogFollower
+  readonly #stopping = new AbortController()
+  readonly #failures = new Map<Task, BackupFailure>()
+  /** Bases that retention cannot rely on. */
+  readonly #unreadable = new Map<string, BackupFailure>()
+  #checkedBase: string | undefined
+  #cleanedAtMs = -Infinity
+  #cleanupCount = 0
+  #listedAtMs = -Infinity
+  #lostFileCount = 0
+  /** The beginnings of the gaps from lost files that have been logged. */
+  #loggedLosses: readonly number[] = []
+  #isSkewed = false
+
+  constructor(options: ArchiverOptions) {
+    this.#options = options
+    this.#follower = new LogFollower(options)
+  }
+
+  /** Resolves after `stop`, and after one last attempt to store the rest of the log. */
+  async run(): Promise<void> {
+    const follow = async (): Promise<void> => {
+      await this.#repeat('log', () => this.#follow())
+      if (this.#follower.writer !== undefined) await this.#attempt('log', () => this.#drain())
+    }
+    const tasks = [
+      follow(),
+      this.#repeat('base', () => this.#maybeTakeBase()),
+      this.#repeat('cleanup', () => this.#cleanUp()),
+    ]
+    await Promise.all(tasks).finally(() => this.stop())
+  }
+
+  stop(): void {
+    const remedy = 'start it again'
+    this.#stopping.abort(new BackupFailure('INTERRUPTED', 'the archiver stops', { remedy }))
+  }
+
+  report(): ArchiveReport {
+    const { writer, seen, completeAtMs } = this.#follower
+    const { windows, gaps, needsBase, files } = writer?.timeline ?? timelineOf('', [])
+    const { intervalMs, idleMs } = this.#options.policy
+    const [first, last, gap] = [windows[0], windows.at(-1), gaps.at(-1)]
+    return {
+      ...defined({
+        clusterId: writer && seen?.head.clusterId,
+        timeline: writer?.name,
+        window: last && toSpan(last),
+        earliest: first && toPoint(first.from),
+        lastGap: gap && toSpan(gap),
+      }),
+      gapCount: gaps.length,
+      lostFileCount: this.#lostFileCount,
+      needsBase: needsBase || writer?.isSuspect === true,
+      lagSeconds: Math.round(this.#options.clock.monotonicMs() - completeAtMs) / 1000,
+      intervalSeconds: Math.min(intervalMs, idleMs) / 1000,
+      clockSkewSeconds: Math.round(seen?.skewMs ?? 0) / 1000,
+      sizeBytes: sizeOf(files),
+      failures: TASKS.flatMap((task) => {
+        const failure = this.#failureOf(task)
+        if (failure === undefined) return []
+        const { code, detail, cure } = describeFailure(failure)
+        return [{ task, code, detail, cure }]
+      }),
+    }
+  }
+
+  #failureOf(task: Task): BackupFailure | undefined {
+    const [unreadable] = task === 'cleanup' ? this.#unreadable.values() : []
+    return this.#failures.get(task) ?? unreadable
+  }
+
+  /** `step` resolves with the pause before the next one. */
+  async #repeat(task: Task, step: () => Promise<number>): Promise<void> {
+    const { clock } = this.#options
+    let retryMs = 0
+    while (!this.#stopping.signal.aborted) {
+      const startMs = clock.monotonicMs()
+      const pauseMs = await this.#attempt(task, step)
+      retryMs = pauseMs === undefined ? Math.min(RETRY_MS_MAX[task], 2 * retryMs || 100) : 0
+      // Bases, whether they succeed or not, load the cluster for half of the time at most.
+      const restMs = task === 'base' ? clock.monotonicMs() - startMs : 0
+      await this.#sleep(Math.max(restMs, pauseMs ?? retryMs))
+    }
+  }
+
+  /** Resolves with undefined after a failure, which is logged when its code is new. */
+  async #attempt<T>(task: Task, step: () => Promise<T>): Promise<T | undefined> {
+    const { log, failsFast } = this.#options
+    try {
+      const result = await step()
+      if (this.#failures.delete(task)) log.info({ task }, 'archiving works again')
+      return result
+    } catch (error) {
+      if (!(error instanceof BackupFailure)) throw error
+      if (error === this.#stopping.signal.reason) return undefined
+      const { code, detail, cure, retryable } = describeFailure(error)
+      if (failsFast && !retryable && this.#follower.writer === undefined) throw error
+      if (this.#failures.get(task)?.code !== code) {
+        log.warn({ task, code, detail, cure }, 'archiving failed')
+      }
+      this.#failures.set(task, error)
+      return undefined
+    }
+  }
+
+  async #follow(): Promise<number> {
+    const hasMore = await this.#follower.step()
+    const skewMs = this.#follower.seen?.skewMs ?? 0
+    const isSkewed = Math.abs(skewMs) > SKEW_MS_MAX
+    if (isSkewed && !this.#isSkewed) {
+      this.#options.log.warn({ skewMs }, "the cluster's time differs from this machine's")
+    }
+    this.#isSkewed = isSkewed
+    return hasMore ? 0 : Math.min(POLL_MS, this.#options.policy.intervalMs)
+  }
+
+  /** The caller limits the time, by aborting source and store. */
+  async #drain(): Promise<void> {
+    do this.#follower.hurry()
+    while (await this.#follower.step())
+  }
+
+  async #maybeTakeBase(): Promise<number> {
+    const { source, policy, log } = this.#options
+    const { writer, confirmedAtMs, seen } = this.#follower
+    if (writer === undefined || confirmedAtMs === -Infinity) return POLL_MS / 5
+    const blocker = this.#failures.get('log')
+    if (writer.isSuspect || isBaseDue(writer.timeline, policy, seen!.head.timeMs)) {
+      if (blocker !== undefined) return POLL_MS
+      const base = await source.withBase((offer) => {
+        const { index, revision, head } = offer
+        const facts = { index, revision, timeMs: head.timeMs, clusterId: head.clusterId }
+        return writer.write({ kind: 'base', ...facts }, this.#contentOf(offer, writer))
+      })
+      writer.isSuspect = false
+      log.info({ ...toPoint(base), sizeBytes: base.sizeBytes }, 'base stored')
+    }
+    // Evaluating a timeline takes time in proportion to its number of files.
+    return POLL_MS + writer.timeline.files.length / 10
+  }
+
+  /** The base gets its name only once the log has shown that it belongs to this timeline. */
+  async *#contentOf(offer: BaseOffer, writer: TimelineWriter): AsyncGenerator<Uint8Array> {
+    const { clock } = this.#options
+    const follower = this.#follower
+    const capturedAtMs = clock.monotonicMs()
+    for await (const chunk of offer.chunks) {
+      this.#stopping.signal.throwIfAborted()
+      yield chunk
+    }
+    const deadlineMs = clock.monotonicMs() + BASE_WAIT_MS
+    while (follower.headStoredAtMs <= capturedAtMs && clock.monotonicMs() < deadlineMs) {
+      this.#stopping.signal.throwIfAborted()
+      follower.hurry()
+      await this.#sleep(POLL_MS / 5)
+    }
+    const isSame = follower.writer === writer && writer.name.startsWith(offer.head.lineage)
+    if (isSame && follower.confirmedAtMs > capturedAtMs) return
+    const detail = 'the cluster was lost or replaced while its base was taken'
+    throw new BackupFailure('INTERRUPTED', detail, { remedy: 'the archiver takes another one' })
+  }
+
+  async #cleanUp(): Promise<number> {
+    const { clock, policy } = this.#options
+    const { writer } = this.#follower
+    if (writer === undefined) return POLL_MS
+    const sinceListingMs = clock.monotonicMs() - this.#listedAtMs
+    if (writer.needsListing || sinceListingMs >= listingPauseMs(writer.fileCount, policy)) {
+      await this.#relist(writer)
+    }
+    try {
+      await writer.storeLossRecords()
+      await writer.maybeMerge()
+    } finally {
+      // A full storage refuses those writes until files are removed.
+      await this.#maybeRemoveFiles(writer)
+    }
+    return POLL_MS
+  }
+
+  async #maybeRemoveFiles(writer: TimelineWriter): Promise<void> {
+    const { clock, policy, store } = this.#options
+    const pauseMs = Math.min(policy.cleanupMs, policy.retentionMs)
+    if (clock.monotonicMs() - this.#cleanedAtMs < pauseMs) return
+    if (this.#cleanupCount++ % CLEANUPS_PER_SWEEP === 0) await store.removeLeftovers(writer.name)
+    await writer.removeSuperseded()
+    await this.#expire(writer)
+    this.#cleanedAtMs = clock.monotonicMs()
+  }
+
+  async #relist(writer: TimelineWriter): Promise<void> {
+    const { clock, policy, log, store } = this.#options
+    // The clock of a second archiver, which also removes expired files, may be a little ahead.
+    const lost = await writer.relist(
+      () => Math.max(...this.#clocksMs()) + SKEW_MS_MAX - policy.retentionMs,
+      (file) => checkFile(this.#options, file, () => this.#stopping.signal.throwIfAborted()),
+    )
+    this.#listedAtMs = clock.monotonicMs()
+    if (lost.length > 0) {
+      this.#lostFileCount += lost.length
+      const facts = {
+        location: store.location,
+        fileCount: lost.length,
+        baseCount: lost.filter(isBase).length,
+        first: lost[0]!.name,
+        last: lost.at(-1)!.name,
+        cure: "check the volume's mount, cleanup jobs and the bucket's lifecycle rules",
+      }
+      log.error(
+        facts,
+        'files have disappeared from the archive or were truncated, taking a new base',
+      )
+    }
+    const { gaps, files } = writer.timeline
+    const losses = gaps.filter(({ isLoss }) => isLoss)
+    for (const loss of losses.filter(({ from }) => !this.#loggedLosses.includes(from.timeMs))) {
+      log.error(toSpan(loss), 'gap in the archive: files are lost')
+    }
+    this.#loggedLosses = losses.map(({ from }) => from.timeMs)
+    for (const name of this.#unreadable.keys()) {
+      if (!files.some((file) => file.name === name)) this.#unreadable.delete(name)
+    }
+  }
+
+  /** Removes expired files, but only after the base that replaces them has been read back. */
+  async #expire(writer: TimelineWriter): Promise<void> {
+    const { policy, log } = this.#options
+    const found = findExpired(writer.timeline, { ...policy, clocksMs: this.#clocksMs() })
+    if (found === undefined || this.#unreadable.has(found.kept.name)) return
+    const { kept, expired } = found
+    await writer.removeLossRecords(kept)
+    if (expired.length === 0) return
+    try {
+      if (this.#checkedBase !== kept.name) {
+        await checkFile(this.#options, kept, () => this.#stopping.signal.throwIfAborted())
+      }
+    } catch (error) {
+      if (!isFailure(error, 'BACKUP_DAMAGED', 'BACKUP_TOO_NEW', 'KEY_MISSING')) throw error
+      this.#unreadable.set(kept.name, error)
+      log.error({ detail: error.message }, 'a base is unreadable, keeping the files before it')
+      return
+    }
+    this.#checkedBase = kept.name
+    await writer.remove(expired)
+    log.info({ fileCount: expired.length, ...toPoint(kept) }, 'files before this point expired')
+  }
+
+  #clocksMs(): readonly number[] {
+    return [this.#options.clock.wallMs(), this.#follower.seen!.head.timeMs]
+  }
+
+  /** Ends early when the archiver stops. */
+  #sleep(delayMs: number): Promise<void> {
+    const { signal } = this.#stopping
+    if (signal.aborted) return Promise.resolve()
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timer.cancel()
+        signal.removeEventListener('abort', wake)
+        resolve()
+      }
+      const timer = this.#options.timers.after(delayMs, wake)
+      signal.addEventListener('abort', wake)
+    })
+  }
+}

@@ -1,0 +1,90 @@
+// `raftbase backup take`, `verify`, `restore` and `delete`. Each prints one line of JSON.
+
+import type { BackupMessage } from '../../../../../lib/contracts/backup-result.ts'
+import { systemClock } from '../../../../../lib/clock.ts'
+import { deleteBackup } from '../../backup/delete.ts'
+import { openSource, openStore } from '../../backup/open-storage.ts'
+import { loadBackup, type LoadOptions } from '../../backup/reading.ts'
+import { restoreBackup } from '../../backup/restore.ts'
+import { takeBackup } from '../../backup/take.ts'
+import {
+  readId,
+  readOptionalPath,
+  readSha256,
+  readSourceLocation,
+  readStorageSettings,
+  readStoreLocation,
+} from './flags.ts'
+import { readClientFlags } from '../client/settings.ts'
+import type { CommandFlags } from '../command-flags.ts'
+import type { Command } from '../command.ts'
+import { readRestoreTarget } from '../snapshot/restore.ts'
+import { type Context, runStorageCommand } from './storage-command.ts'
+
+/** This and the following functions return the exit code. */
+export function runTake(command: Command, argv: readonly string[]): Promise<number> {
+  return run(command, argv, (flags) => {
+    const location = readStoreLocation(flags)
+    const settings = readStorageSettings(flags, location)
+    const id = readId(flags)
+    const access = readClientFlags(flags)
+    const verifyDirectory = readOptionalPath(flags, 'verify-dir')
+    return async (context) => {
+      const store = await openStore(location, { ...settings, ...context })
+      return takeBackup({ ...context, store, access, id, verifyDirectory })
+    }
+  })
+}
+
+export function runVerify(command: Command, argv: readonly string[]): Promise<number> {
+  return run(command, argv, (flags) => {
+    const open = readSource(flags)
+    return async (context) => {
+      const startMs = systemClock.monotonicMs()
+      const { contents } = await loadBackup(await open(context))
+      const durationMs = Math.round(systemClock.monotonicMs() - startMs)
+      return { result: 'verified', ...contents, durationMs }
+    }
+  })
+}
+
+export function runRestore(command: Command, argv: readonly string[]): Promise<number> {
+  return run(command, argv, (flags) => {
+    const open = readSource(flags)
+    const target = readRestoreTarget(flags)
+    return (context) =>
+      restoreBackup(target, { ...context, load: async () => loadBackup(await open(context)) })
+  })
+}
+
+export function runDelete(command: Command, argv: readonly string[]): Promise<number> {
+  return run(command, argv, (flags) => {
+    const location = readStoreLocation(flags)
+    const settings = readStorageSettings(flags, location)
+    const id = readId(flags)
+    const sha256 = readSha256(flags)
+    return async (context) => {
+      const store = await openStore(location, { ...settings, ...context })
+      return deleteBackup({ ...context, store, id, sha256 })
+    }
+  })
+}
+
+function readSource(flags: CommandFlags): (context: Context) => Promise<LoadOptions> {
+  const location = readSourceLocation(flags)
+  const settings = readStorageSettings(flags, location)
+  const sha256 = readSha256(flags)
+  return async (context) => {
+    const source = await openSource(location, { ...settings, ...context })
+    const skipsHashCheck = flags.isGiven('skip-hash-check')
+    return { ...context, source, sha256, skipsHashCheck, phase: 'downloading' }
+  }
+}
+
+function run(
+  command: Command,
+  argv: readonly string[],
+  read: (flags: CommandFlags) => (context: Context) => Promise<BackupMessage>,
+): Promise<number> {
+  return runStorageCommand(command, argv, (flags) => ({ perform: read(flags) }))
+}

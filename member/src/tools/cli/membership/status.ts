@@ -1,0 +1,228 @@
+// `raftbase status` gets the list of members from one of them, requests each member's status, and
+// prints one table.
+
+import { reasonOf } from '../../../../../lib/net/connection-reason.ts'
+import { printError } from '../../../../../lib/process/terminal.ts'
+import {
+  ABSENT_INITIAL_MEMBER_RISK,
+  isAbsentInitialMember,
+} from '../../../server/boot/absent-initial-members.ts'
+import type { Node, Status } from '../../../wire/rest-contract.ts'
+import { CommandError, type Printed, printWarning, runClientCommand } from '../client/command.ts'
+import type { ClusterClient } from '../../../client/rest-client/cluster-client.ts'
+import type { Command } from '../command.ts'
+import { isAuthRefusal, type MemberClient } from '../../../client/rest-client/member-client.ts'
+import { whyDifferentClusters } from '../client/one-cluster.ts'
+import { describeInstances, type Instances } from '../discovery/instances.ts'
+import { renderTable } from '../output/table.ts'
+
+/**
+ * One member as `-o json` shows it. The fields that only the member itself reports are null if it
+ * does not respond.
+ */
+interface MemberRow {
+  readonly name: string
+  readonly id: string
+  readonly role: string
+  readonly health: 'ok' | 'not ready' | 'unreachable'
+  /** The reason why the member is unreachable or not ready, or else null. */
+  readonly reason: string | null
+  /**
+   * The alarms, which need attention even on a ready member. NOSPACE means that it refuses writes.
+   */
+  readonly alarms: readonly string[]
+  /** This is present for an initial member that has never joined its cluster. */
+  readonly neverJoined?: true
+  /** This is present if the quota is nearly full, and the member does not compact by itself. */
+  readonly keepsHistory?: true
+  readonly term: number | null
+  readonly revision: number | null
+  readonly applied: number | null
+  /** The number of log entries by which it trails the most advanced member that responded. */
+  readonly lag: number | null
+  readonly clientUrls: readonly string[]
+  readonly peerUrls: readonly string[]
+  readonly apiUrls: readonly string[]
+}
+
+/** From this part of the quota on, a store that keeps all history gets a warning. */
+const NEARLY_FULL = 3 / 4
+const HISTORY_ADVICE =
+  'warning: the quota is nearly full, and writes stop when keys and their history fill it: set -compact-at-quota on every member to drop the oldest history instead\n'
+
+/** Returns the exit code. */
+export function runStatus(command: Command, argv: readonly string[]): Promise<number> {
+  return runClientCommand({
+    command,
+    argv,
+    read: () => undefined,
+    worksWithoutMembers: true,
+    run: async (cluster, _own, { instances }) => {
+      if (instances !== undefined) return statusWithInstances(cluster, instances)
+      const [rows, split] = await Promise.all([readRows(cluster), whyDifferentClusters(cluster)])
+      if (split !== undefined) throw new CommandError(split, 'CLUSTER_MISMATCH')
+      for (const { name } of rows.filter((row) => row.neverJoined)) {
+        printError(
+          `warning: the initial member ${name} has never joined: ${ABSENT_INITIAL_MEMBER_RISK}\n`,
+        )
+      }
+      if (rows.some((row) => row.keepsHistory)) printError(HISTORY_ADVICE)
+      return { json: { members: rows }, text: renderRows(rows) }
+    },
+  })
+}
+
+/** The instances are shown even if no member runs or responds. */
+async function statusWithInstances(client: ClusterClient, instances: Instances): Promise<Printed> {
+  const { cluster = null, endpoints } = instances
+  const problems = [...instances.problems]
+  let members: readonly MemberRow[] = []
+  try {
+    if (endpoints.length > 0) members = await readRows(client)
+  } catch (error) {
+    if (isAuthRefusal(error)) throw error
+    problems.push(`the members are not shown, because none responds: ${reasonOf(error)}`)
+  }
+  for (const problem of problems) printWarning(problem)
+  if (members.some((row) => row.keepsHistory)) printError(HISTORY_ADVICE)
+  const { rows, table } = describeInstances(instances)
+  const text = members.length === 0 ? table : `${table}\n${renderRows(members)}`
+  return { json: { cluster, instances: rows, members, problems }, text }
+}
+
+/** Rejects if no endpoint responds. Any other member may be unreachable. */
+async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
+  let nodes: readonly Node[]
+  try {
+    nodes = (await cluster.nodes()).nodes
+  } catch (error) {
+    if (isAuthRefusal(error)) throw error
+    const parked = await fetchEndpointStatuses(cluster)
+    if (parked.length === 0) throw error
+    return describeMembers(parked)
+  }
+  const results = await Promise.all(
+    nodes.map(async (node) => ({ node, ...(await fetchStatus(cluster.members, node)) })),
+  )
+  if (results.every(({ status }) => status !== undefined)) return describeMembers(results)
+  // The given endpoints may reach members whose advertised URLs do not work, for example through a
+  // tunnel, or before they have published any.
+  const advertised = new Set(nodes.flatMap(({ apiUrls }) => apiUrls))
+  const endpoints = cluster.endpoints.filter((url) => !advertised.has(url))
+  const typed = await fetchEndpointStatuses({ endpoints, members: cluster.members })
+  const found = results.map(
+    (one) => (one.status ? one : typed.find(({ node }) => node.id === one.node.id)) ?? one,
+  )
+  return describeMembers(found.map((one, i) => ({ ...one, node: nodes[i]! })))
+}
+
+/**
+ * Requests each endpoint's own status. Nothing else is known of a member that is parked or
+ * starting.
+ */
+async function fetchEndpointStatuses({
+  endpoints,
+  members,
+}: Pick<ClusterClient, 'endpoints' | 'members'>): Promise<
+  readonly (StatusResult & { readonly node: Node })[]
+> {
+  const results = await Promise.all(
+    endpoints.map(async (url) => {
+      try {
+        const status = await members.status(url)
+        const { name, memberId: id = '', version } = status
+        const urls = { peerUrls: [], clientUrls: [], apiUrls: [url] }
+        const node: Node = { id, name, status: 'unreachable', version, ...urls }
+        return [{ node, status, reason: undefined }]
+      } catch {
+        // The caller reports an error if all endpoints fail.
+        return []
+      }
+    }),
+  )
+  return results.flat()
+}
+
+interface StatusResult {
+  readonly status: Status | undefined
+  readonly reason: string | undefined
+}
+
+/**
+ * Returns the status from the first URL that responds as this member. An address may have been
+ * reassigned to another member.
+ */
+async function fetchStatus(client: MemberClient, node: Node): Promise<StatusResult> {
+  let reason = 'has not published its API address'
+  for (const url of node.apiUrls) {
+    try {
+      const status = await client.status(url)
+      if (status.memberId === node.id) return { status, reason: undefined }
+      reason = `${url} belongs to another member`
+    } catch (error) {
+      reason = `${url}: ${reasonOf(error)}`
+    }
+  }
+  return { status: undefined, reason }
+}
+
+/** Combines the endpoint's entry for each member with that member's own status. */
+export function describeMembers(
+  results: readonly (StatusResult & { readonly node: Node })[],
+): readonly MemberRow[] {
+  const newest = Math.max(0, ...results.map(({ status }) => status?.committed ?? 0))
+  // A member that is not ready may not have applied what the others have published.
+  const members = results.find(({ status }) => status?.ready)?.status?.members ?? []
+  const absent = new Set(members.filter(isAbsentInitialMember).map(({ id }) => id))
+  return results.map(({ node, status, reason }) => ({
+    name: node.name,
+    id: node.id,
+    role: roleOf(status) ?? (node.status === 'unreachable' ? 'unknown' : node.status),
+    health: status === undefined ? 'unreachable' : status.ready ? 'ok' : 'not ready',
+    reason: reason ?? (status === undefined ? null : whyNotReady(status)),
+    alarms: status?.alarms ?? [],
+    ...(absent.has(node.id) && !status?.applied ? { neverJoined: true as const } : {}),
+    ...(status !== undefined && mayFillWithHistory(status) ? { keepsHistory: true as const } : {}),
+    term: status?.term ?? null,
+    revision: status?.revision ?? null,
+    applied: status?.applied ?? null,
+    lag: status?.applied === undefined ? null : Math.max(0, newest - status.applied),
+    clientUrls: node.clientUrls,
+    peerUrls: node.peerUrls,
+    apiUrls: node.apiUrls,
+  }))
+}
+
+function mayFillWithHistory(status: Status): boolean {
+  const { compactsAtQuota, quotaBytes = Infinity, quotaUsedBytes = 0 } = status
+  return compactsAtQuota === false && quotaUsedBytes >= NEARLY_FULL * quotaBytes
+}
+
+/** A parked member has no role. */
+function roleOf(status: Status | undefined): string | undefined {
+  return status?.state === 'parked' ? '-' : status?.role
+}
+
+function whyNotReady({ notReadyReason, dataDirectory }: Status): string | null {
+  if (notReadyReason !== 'parked') return notReadyReason ?? null
+  return `parked (${dataDirectory.state})`
+}
+
+function renderRows(rows: readonly MemberRow[]): string {
+  const headings =
+    'NAME,ID,ROLE,HEALTH,TERM,REVISION,APPLIED,LAG,CLIENT URL,PEER URL,API URL'.split(',')
+  const cells = rows.map((row) => [
+    row.name,
+    row.id || '-',
+    row.role,
+    describeHealth(row),
+    ...[row.term, row.revision, row.applied, row.lag].map((value) => String(value ?? '-')),
+    ...[row.clientUrls, row.peerUrls, row.apiUrls].map((urls) => urls.join(',') || '-'),
+  ])
+  return renderTable(headings, cells)
+}
+
+function describeHealth({ health, reason, alarms }: MemberRow): string {
+  if (health === 'not ready' && reason !== null) return `not ready: ${reason}`
+  return health === 'ok' && alarms.length > 0 ? `alarm: ${alarms.join(', ')}` : health
+}
