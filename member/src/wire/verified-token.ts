@@ -2,6 +2,6 @@
 
 /** The claims of a token whose signature is good. Each use must still check the expiry. */
 export interface VerifiedToken {
-  readonly caller: { readonly user: string; readonly revision: number }
+  readonly caller: { readonly user: string; readonly revision: number; readonly isPinned?: boolean }
   readonly expiresMs: number
 }
