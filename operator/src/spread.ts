@@ -6,7 +6,7 @@ import type { Timers } from '../../lib/clock.ts'
 import type { Logger } from '../../lib/telemetry/logger.ts'
 import type { KubeObject } from './api/kube-object.ts'
 import { NODES, PODS } from './api/resource-types.ts'
-import { pause } from './deadline.ts'
+import { pause } from './call-timeout.ts'
 import { isKubeError } from './kube/errors.ts'
 import type { KubeApi } from './kube/kube-api.ts'
 

@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { systemTimers } from '../../lib/clock.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../member/src/client/rpc-client.ts'
 import { Http2Channel } from '../../member/src/client/http2-channel.ts'
 import { withLogin } from '../../member/src/client/login.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../../member/src/client/methods.ts'
@@ -130,13 +130,13 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
         const account = { name: shop.user, password: shop.password }
         const channel = withLogin(new Http2Channel(options), account, SYSTEM_DEPENDENCIES)
         onTestFinished(() => channel.close())
-        const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
-        const { ID } = await caller.call(LEASE_GRANT, { ID: 0n, TTL: 600n })
+        const rpc = new RpcClient(channel, SYSTEM_DEPENDENCIES)
+        const { ID } = await rpc.call(LEASE_GRANT, { ID: 0n, TTL: 600n })
         await admin.setPassword(shop)
-        expect(await caller.call(LEASE_KEEP_ALIVE, { ID })).toMatchObject({ TTL: 600n })
+        expect(await rpc.call(LEASE_KEEP_ALIVE, { ID })).toMatchObject({ TTL: 600n })
         await admin.setPassword(shop)
-        await caller.call(LEASE_REVOKE, { ID })
-        expect(await caller.call(LEASE_KEEP_ALIVE, { ID })).toMatchObject({ TTL: 0n })
+        await rpc.call(LEASE_REVOKE, { ID })
+        expect(await rpc.call(LEASE_KEEP_ALIVE, { ID })).toMatchObject({ TTL: 0n })
       })
 
       test('a watch resumes with a new token after a restart', async () => {

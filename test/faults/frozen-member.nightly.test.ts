@@ -4,7 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { hasCode } from '../../lib/errors.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../member/src/client/rpc-client.ts'
 import { Http2Channel } from '../../member/src/client/http2-channel.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE } from '../../member/src/client/methods.ts'
 import { ConnectedCluster } from '../../member/src/sdk/connect.ts'
@@ -35,11 +35,11 @@ async function startCluster(version: string): Promise<ProcessCluster | undefined
 /** Each kind of call has its own client of `member`, and records the longest gap in its results. */
 async function startLoad(cluster: ProcessCluster, member: MemberProcess, watchedKey: string) {
   const endpoints = cluster.members.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`)
-  const newCaller = (): Caller => {
+  const newCaller = (): RpcClient => {
     const [first, { timers }] = [cluster.members.indexOf(member), SYSTEM_DEPENDENCIES]
     const channel = new Http2Channel({ endpoints, credentials: {}, timers, first })
     onTestFinished(() => channel.close())
-    return new Caller(channel, SYSTEM_DEPENDENCIES)
+    return new RpcClient(channel, SYSTEM_DEPENDENCIES)
   }
   const newClient = (): ConnectedCluster => new ConnectedCluster(newCaller(), {})
   const gapsMs: Record<string, number> = {}

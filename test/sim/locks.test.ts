@@ -39,7 +39,7 @@ test.each(Array.from({ length: 4 }, (_, i) => i + 1))(
     const holders = new Set<Held>()
     let overlaps = 0
     const program = async (number: number): Promise<void> => {
-      const cluster = new Cluster(programs.callerOf(number, true), String(number))
+      const cluster = new Cluster(programs.rpcClientOf(number, true), String(number))
       while (!programs.isOver) {
         try {
           await cluster.lock(
@@ -67,7 +67,7 @@ test.each(Array.from({ length: 4 }, (_, i) => i + 1))(
       }
     }
     await programs.run(Array.from({ length: PROGRAMS }, (_, i) => () => program(i)))
-    const cluster = new Cluster(programs.callerOf(0), 'judge')
+    const cluster = new Cluster(programs.rpcClientOf(0), 'judge')
     const counted = await programs.settle(cluster.kv.get('count'), 'nothing can be read in the end')
     const count = Number(counted.value)
     expect(tally.done).toBeGreaterThan(0)

@@ -128,7 +128,7 @@ class OrderedCalls {
   async run(): Promise<void> {
     const programs = this.#programs
     await programs.run(Array.from({ length: PROGRAMS }, (_, i) => () => this.#program(i)))
-    const { kv } = new Cluster(programs.callerOf(0), 'judge')
+    const { kv } = new Cluster(programs.rpcClientOf(0), 'judge')
     const reading = this.#sleep(LATE_MS_MAX + 1000).then(() => Array.fromAsync(kv.list(PATIENT)))
     const entries = await programs.settle(reading, 'nothing can be read in the end')
     for (const [prefix, allowed] of this.#allowed) {
@@ -143,7 +143,7 @@ class OrderedCalls {
     while (members.some(({ member }) => member?.stateMachine.level !== FEATURE_LEVEL))
       await this.#sleep(50)
     const channel = this.#behindProxy(programs.channelOf(number, number === 0))
-    const cluster = new Cluster(programs.callerOver(channel), String(number))
+    const cluster = new Cluster(programs.rpcClientOver(channel), String(number))
     // Writes wait for a mirror, so the other programs have none.
     using mirror = number === 1 ? await cluster.mirror({ prefix: '1/', ...PATIENT }) : undefined
     for (let round = 0; round === 0 || !programs.isOver; round++) {

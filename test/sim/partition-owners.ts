@@ -62,8 +62,8 @@ class PartitionOwners {
     const [programs, prng] = [this.#programs, this.#prng]
     const { world } = programs.cluster
     for (;;) {
-      const caller = programs.callerOf(program, prng.next(2) === 0)
-      const cluster = new Cluster(caller, String(program))
+      const rpc = programs.rpcClientOf(program, prng.next(2) === 0)
+      const cluster = new Cluster(rpc, String(program))
       cluster.registration.start({ ttlSeconds: TTL_SECONDS })
       const work = (held: HeldPartition) => this.#work({ ...held, program, writtenAt: 0 })
       const onError = (error: unknown): void => {
@@ -78,7 +78,7 @@ class PartitionOwners {
       if (programs.isOver) return
       await world.sleep(prng.next(10_000))
       if (prng.next(2) === 0) await cluster.registration.close()
-      caller.close()
+      rpc.close()
     }
   }
 

@@ -3,14 +3,14 @@
 // messages within a bound, and must own the leadership, the schedule and all partitions.
 
 import { isTransient } from '../../member/src/client/failures.ts'
-import type { Caller } from '../../member/src/client/caller.ts'
+import type { RpcClient } from '../../member/src/client/rpc-client.ts'
 import { Machine } from '../../member/src/sdk/machine/machine.ts'
 import { Cluster } from '../../member/src/sdk/cluster.ts'
 import { isLockLost } from '../../member/src/sdk/lock-loss.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import { ELECTION_MS, Scenario } from './scenario.ts'
-import { callerOf } from './served-clients.ts'
+import { rpcClientOf } from './served-clients.ts'
 
 const TTL = { ttlSeconds: 4 }
 const PARTITIONS = 10
@@ -102,11 +102,11 @@ class Program {
   readonly done = new Set<string>()
   readonly #world: Scenario['cluster']['world']
 
-  constructor(scenario: Scenario, place: Parameters<typeof callerOf>[1]) {
+  constructor(scenario: Scenario, place: Parameters<typeof rpcClientOf>[1]) {
     this.name = `the ${place.isEmbedded ? 'program' : 'client'} of ${place.home.name}`
     this.#world = scenario.cluster.world
-    const caller = callerOf(scenario.cluster, place)
-    const cluster = new Cluster(caller, this.name)
+    const rpc = rpcClientOf(scenario.cluster, place)
+    const cluster = new Cluster(rpc, this.name)
     cluster.registration.start(TTL)
     const work = (what: string, signal: AbortSignal) =>
       this.#repeat(async () => this.done.add(what), signal)
@@ -126,7 +126,7 @@ class Program {
         { onError },
       ),
       this.#subscribe(cluster),
-      this.#runMachine(caller, cluster),
+      this.#runMachine(rpc, cluster),
     ]).catch((error: unknown) => this.#world.fail(error))
   }
 
@@ -134,7 +134,7 @@ class Program {
     for await (const _ of cluster.subscribe('t')) this.done.add('message')
   }
 
-  async #runMachine(caller: Caller, { kv }: Cluster): Promise<void> {
+  async #runMachine(rpc: RpcClient, { kv }: Cluster): Promise<void> {
     const definition = {
       name: 'm',
       version: 1,
@@ -142,7 +142,7 @@ class Program {
       apply: (state: { sum: number }, amount: number) => (state.sum += amount),
     }
     const host = { onSnapshotFailure: (error: unknown) => this.#mustBeOutage(error) }
-    const machine = await Machine.open(caller, kv, definition, host, {})
+    const machine = await Machine.open(rpc, kv, definition, host, {})
     await this.#repeat(() => machine.propose(1).then(() => this.done.add('command')))
   }
 

@@ -1,7 +1,7 @@
 // Clients of the library that reach simulated members through the production gRPC server, which
 // decides when their calls are refused and their streams are ended.
 
-import { Caller } from '../../member/src/client/caller.ts'
+import { RpcClient } from '../../member/src/client/rpc-client.ts'
 import type { Channel, Listener, SendOptions } from '../../member/src/client/channel.ts'
 import { GrpcServer } from '../../member/src/server/etcd-api/server.ts'
 import { METHODS } from '../../member/src/server/etcd-api/methods.ts'
@@ -109,10 +109,10 @@ class StickyChannel implements Channel {
 }
 
 /** An embedded program uses only `home`. Any other begins there. */
-export function callerOf(
+export function rpcClientOf(
   cluster: SimCluster,
   { home, isEmbedded }: { readonly home: SimMember; readonly isEmbedded: boolean },
-): Caller {
+): RpcClient {
   const { world, members } = cluster
   const frontEnd = new ServedFrontEnd(cluster, { requiresLeader: !isEmbedded })
   const channels = (isEmbedded ? [home] : members).map(
@@ -121,7 +121,7 @@ export function callerOf(
   const after = (delayMs: number, callback: () => void) =>
     world.schedule({ delayMs, run: () => world.act(callback) })
   const prng = cluster.fork()
-  return new Caller(new StickyChannel(channels, members.indexOf(home)), {
+  return new RpcClient(new StickyChannel(channels, members.indexOf(home)), {
     clock: { monotonicMs: () => world.nowMs, wallMs: () => EPOCH_MS + world.nowMs },
     timers: {
       after,

@@ -15,10 +15,9 @@ import type {
 } from '../../member/src/store/transport/transport.ts'
 import {
   decodeNodeMessage,
-  decodePeerMessage,
   encodeNodeMessage,
-  encodePeerMessage,
-} from '../../member/src/wire/raft-codec.ts'
+} from '../../member/src/store/transport/node-codec.ts'
+import { decodePeerMessage, encodePeerMessage } from '../../member/src/wire/raft-codec.ts'
 
 export interface MemoryNetworkOptions {
   /**

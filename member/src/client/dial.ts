@@ -1,7 +1,7 @@
-// Makes a caller that reaches members over the network, with TLS and as a user.
+// Makes an RPC client that reaches members over the network, with TLS and as a user.
 
 import { systemPrng } from '../../../lib/prng.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from './caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from './rpc-client.ts'
 import type { Credentials } from './credentials.ts'
 import { Http2Channel } from './http2-channel.ts'
 import { type Account, withLogin } from './login.ts'
@@ -11,15 +11,15 @@ export interface Access {
   readonly account?: Account | undefined
 }
 
-/** The caller connects with its first request, and must be closed. */
+/** The client connects with its first request, and must be closed. */
 export function dial(
   endpoints: readonly string[],
   { credentials = {}, account }: Access,
   dependencies = SYSTEM_DEPENDENCIES,
-): Caller {
+): RpcClient {
   // A random first endpoint spreads many programs over the members.
   const first = systemPrng().next(endpoints.length)
   const { timers } = dependencies
   const channel = new Http2Channel({ endpoints, credentials, timers, first })
-  return new Caller(withLogin(channel, account, dependencies), dependencies)
+  return new RpcClient(withLogin(channel, account, dependencies), dependencies)
 }

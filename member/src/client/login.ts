@@ -1,10 +1,10 @@
 // A channel that makes its calls as a user. It logs in before the first call, and again when a
 // member no longer accepts its token. A member checks the token before it does anything, so the
-// refusal is reported as "not applied" and the caller retries.
+// refusal is reported as "not applied" and the RPC client retries.
 
 import { CODES, status, type Status } from '../net/grpc/status.ts'
 import { decodeAuthenticateResponse, encodeAuthenticateRequest } from '../wire/auth.gen.ts'
-import type { ClientDependencies } from './caller.ts'
+import type { ClientDependencies } from './rpc-client.ts'
 import type {
   CallOptions,
   Channel,

@@ -3,7 +3,7 @@
 // account until the new one works, and reports a wrong password as a reason to retry.
 
 import { CODES, status, type Status } from '../net/grpc/status.ts'
-import type { ClientDependencies } from './caller.ts'
+import type { ClientDependencies } from './rpc-client.ts'
 import type { Channel, Listener, Reply, SendOptions, StreamingCall } from './channel.ts'
 import { sentenceOf, WRONG_PASSWORD } from './failures.ts'
 import { type Account, withLogin } from './login.ts'

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { hasCode, type RaftbaseError } from '../../../lib/errors.ts'
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import { isTransient } from '../client/failures.ts'
 import { RANGE } from '../client/methods.ts'
 import type { Round } from '../client/watch-retries.ts'
@@ -16,12 +16,12 @@ import { Entry, type Key, keyBytes } from './entry.ts'
 import type { Keys } from './keys.ts'
 import {
   absentBeside,
-  CALL_KINDS,
+  CALL_VALIDATORS,
   checkArgument,
   checkOptions,
   FLAG,
   KEY,
-  type Kinds,
+  type Validators,
   REVISION,
 } from './options.ts'
 import { isClusterReplaced, type KeyRange, revisionIn, WatchStream } from './watch-stream.ts'
@@ -53,7 +53,7 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const WATCH_KINDS: Kinds<WatchOptions> = {
+const WATCH_VALIDATORS: Validators<WatchOptions> = {
   key: KEY,
   prefix: KEY,
   since: REVISION,
@@ -63,7 +63,7 @@ const WATCH_KINDS: Kinds<WatchOptions> = {
     accepted: "'throw' or 'reload'",
     isValid: (value) => value === 'throw' || value === 'reload',
   },
-  signal: CALL_KINDS.signal,
+  signal: CALL_VALIDATORS.signal,
 }
 
 export type Change =
@@ -72,7 +72,7 @@ export type Change =
 
 /** Throws INVALID_ARGUMENT for a bad option, or for options that contradict each other. */
 export function checkWatchOptions(options: WatchOptions): void {
-  checkOptions('watch', options, WATCH_KINDS)
+  checkOptions('watch', options, WATCH_VALIDATORS)
   const { key, prefix, since, currentValuesFirst, isComplete, missed } = options
   if (key !== undefined) checkArgument('watch', 'prefix', prefix, absentBeside('key'))
   if (currentValuesFirst !== undefined && isComplete !== currentValuesFirst) {
@@ -92,12 +92,12 @@ const ABANDONED = new FinalizationRegistry<Watch>((watch) => watch.close())
 
 /** Starts a watch at once. Its errors are reported only to the reader, unless they pass `isEnd`. */
 export function changesOf(
-  caller: Caller,
+  rpc: RpcClient,
   keys: Keys,
   options: WatchOptions,
   isEnd: (error: unknown) => boolean = () => false,
 ): AsyncGenerator<Change, void, void> {
-  const watch = new Watch(caller, keys, options)
+  const watch = new Watch(rpc, keys, options)
   return readerOf(watch, drain(watch, isEnd))
 }
 
@@ -133,7 +133,7 @@ async function* drain(
 }
 
 export class Watch {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #keys: Keys
   readonly #options: WatchOptions
   readonly #range: KeyRange
@@ -152,8 +152,8 @@ export class Watch {
   #wakeLoader: (() => void) | undefined
   readonly #onAbort = (): void => this.#fail(this.#options.signal?.reason)
 
-  constructor(caller: Caller, keys: Keys, options: WatchOptions) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, keys: Keys, options: WatchOptions) {
+    this.#rpc = rpc
     this.#keys = keys
     this.#options = { ...options }
     this.#range = rangeOf(options)
@@ -164,9 +164,9 @@ export class Watch {
       this.#onAbort()
       return
     }
-    caller.abortListeners.add(options.signal, this.#onAbort)
+    rpc.abortListeners.add(options.signal, this.#onAbort)
     const { since } = options
-    this.#hold = since === undefined ? caller.holdWrites() : undefined
+    this.#hold = since === undefined ? rpc.holdWrites() : undefined
     if (startsWithValues(options)) this.#followAfter(this.#load().then((read) => since ?? read))
     else this.#follow(since)
   }
@@ -199,7 +199,7 @@ export class Watch {
     // The stack trace of the abort refers to the reader, so the registry would keep both for ever.
     ABANDONED.unregister(this)
     this.#closed.abort()
-    this.#caller.abortListeners.delete(this.#options.signal, this.#onAbort)
+    this.#rpc.abortListeners.delete(this.#options.signal, this.#onAbort)
     this.#stream?.close()
     this.#markStarted()
     this.#wakeReader?.()
@@ -227,7 +227,7 @@ export class Watch {
   #follow(since: number | undefined): void {
     if (this.#closed.signal.aborted) return
     const range = { ...this.#range, since, isSinceRead: this.#options.since === undefined }
-    this.#stream = new WatchStream(this.#caller, range, {
+    this.#stream = new WatchStream(this.#rpc, range, {
       started: () => this.#markStarted(),
       received: (events) => {
         for (const { type, kv } of events) this.#push(type === EventType.PUT, kv!)
@@ -260,9 +260,9 @@ export class Watch {
   }
 
   async #readRevision(): Promise<number> {
-    const { atOnce } = this.#caller.watchRetries
+    const { atOnce } = this.#rpc.watchRetries
     const round = await new Promise<Round>((resolve) => void atOnce.add(resolve))
-    const revision = await revisionIn(round, this.#caller, this.#range)
+    const revision = await revisionIn(round, this.#rpc, this.#range)
     this.#markStarted()
     return revision
   }
@@ -271,7 +271,7 @@ export class Watch {
   async #load(): Promise<number> {
     try {
       // Writes wait for the start revision, so it must not wait for a long queue of reads.
-      const { isBacklogged } = this.#caller.watchReads
+      const { isBacklogged } = this.#rpc.watchReads
       return await this.#readValues(isBacklogged ? await this.#readRevision() : undefined)
     } catch (error) {
       if (!hasCode(error, 'REVISION_COMPACTED')) throw error
@@ -284,12 +284,12 @@ export class Watch {
   /** Outlasts outages and further compactions. Each attempt skips what the reader already knows. */
   async #reload(): Promise<number> {
     for (;;) {
-      await this.#caller.pause(RELOAD_PAUSE_MS, this.#closed.signal)
+      await this.#rpc.pause(RELOAD_PAUSE_MS, this.#closed.signal)
       try {
         return await this.#readValues()
       } catch (error) {
         const mayRetry = hasCode(error, 'REVISION_COMPACTED') || isTransient(error)
-        if (!mayRetry || this.#caller.isClosed) throw error
+        if (!mayRetry || this.#rpc.isClosed) throw error
       }
     }
   }
@@ -320,11 +320,11 @@ export class Watch {
   async *#pages(revision: number | undefined): AsyncGenerator<RangeResponse> {
     const { signal } = this.#closed
     const { key, prefix } = this.#options
-    const { watchReads } = this.#caller
+    const { watchReads } = this.#rpc
     if (key !== undefined) {
       // A single key is read by itself, because the user may lack permission for its prefix.
       const request = newRangeRequest({ ...this.#range, revision: BigInt(revision ?? 0) })
-      yield await watchReads.run(() => this.#caller.call(RANGE, request, { signal }))
+      yield await watchReads.run(() => this.#rpc.call(RANGE, request, { signal }))
       return
     }
     const pages = this.#keys.pages({ prefix, revision, signal })

@@ -1,6 +1,7 @@
 // The API that a program uses on a cluster, whether it embeds a member or connects to one.
 
-import { type Caller, TIMEOUT_MS } from '../client/caller.ts'
+import { type RpcClient, TIMEOUT_MS } from '../client/rpc-client.ts'
+import { CallTimeout } from './call-timeout.ts'
 import { type Change, changesOf, checkWatchOptions, type WatchOptions } from './changes.ts'
 import type { CallOptions } from '../client/channel.ts'
 import type { Access } from '../client/dial.ts'
@@ -12,7 +13,11 @@ import {
   listInstances,
   watchInstances,
 } from './instances/instance-list.ts'
-import { copyOfData, INSTANCE_KINDS, type InstanceOptions } from './instances/instance-options.ts'
+import {
+  copyOfData,
+  INSTANCE_VALIDATORS,
+  type InstanceOptions,
+} from './instances/instance-options.ts'
 import { Registration } from './instances/registration.ts'
 import { Keys, type Written } from './keys.ts'
 import { mayFollowFromLoss } from './lock-loss.ts'
@@ -21,7 +26,6 @@ import { processWarnings, reportingTo } from './machine/reporting.ts'
 import { checkDefinition, type MachineDefinition } from './machine/definition.ts'
 import {
   type ClusterMember,
-  Deadline,
   idToRemove,
   listMembers,
   moveLeader,
@@ -29,12 +33,12 @@ import {
 } from './membership.ts'
 import { type Mirror, type MirrorOptions, Mirrors } from './mirror/mirror.ts'
 import {
-  CALL_KINDS,
+  CALL_VALIDATORS,
   checkArgument,
   checkOptions,
   FUNCTION,
   isWhole,
-  type Kind,
+  type Validator,
   NAME,
 } from './options.ts'
 import { ownCloseOf, quietAtClose } from './own-close.ts'
@@ -43,9 +47,9 @@ import type { HeldPartition } from './partitions/runs.ts'
 import { Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
 import {
   type Claim,
-  LOCK_KINDS,
+  LOCK_VALIDATORS,
   type LockOptions,
-  HOLD_KINDS,
+  HOLD_VALIDATORS,
   type TenureOptions,
   LockManager,
   LockTaken,
@@ -63,26 +67,26 @@ export class Cluster {
   /** @internal */
   readonly registration: Registration
   readonly #partitionSets: PartitionSets
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #access: () => Access
   readonly #publisher: Publisher
   readonly #mirrors: Mirrors
 
   /** @internal `holder` names this program in its locks. `access` is used to dial the leader. */
   constructor(
-    caller: Caller,
+    rpc: RpcClient,
     holder: string,
     access: () => Access = () => ({}),
     kind: Instance['kind'] = 'client',
   ) {
-    this.#caller = caller
+    this.#rpc = rpc
     this.#access = access
-    this.locks = new LockManager(caller, holder)
-    this.registration = new Registration(caller, { name: holder, kind })
-    this.#partitionSets = new PartitionSets(caller, this.registration)
-    this.kv = new Keys(caller)
-    this.#publisher = new Publisher(caller, this.kv)
-    this.#mirrors = new Mirrors(caller, this.locks.closed)
+    this.locks = new LockManager(rpc, holder)
+    this.registration = new Registration(rpc, { name: holder, kind })
+    this.#partitionSets = new PartitionSets(rpc, this.registration)
+    this.kv = new Keys(rpc)
+    this.#publisher = new Publisher(rpc, this.kv)
+    this.#mirrors = new Mirrors(rpc, this.locks.closed)
   }
 
   /** @internal True from the call of `close` on. */
@@ -96,7 +100,7 @@ export class Cluster {
    */
   watch(options: WatchOptions = {}): AsyncGenerator<Change, void, void> {
     checkWatchOptions(options)
-    return changesOf(this.#caller, this.kv, options, ownCloseOf(this.#caller))
+    return changesOf(this.#rpc, this.kv, options, ownCloseOf(this.#rpc))
   }
 
   /**
@@ -104,7 +108,7 @@ export class Cluster {
    * mirror is current, it shows every write that this program has awaited.
    */
   mirror(options: MirrorOptions): Promise<Mirror> {
-    return quietAtClose(this.#caller, () => this.#mirrors.open(options))
+    return quietAtClose(this.#rpc, () => this.#mirrors.open(options))
   }
 
   /**
@@ -112,9 +116,9 @@ export class Cluster {
    * other values as JSON. Calls for one topic keep their order, even if they are not awaited.
    */
   publish(topic: string, message: Value, options: CallOptions = {}): Promise<Written> {
-    return quietAtClose(this.#caller, async () => {
+    return quietAtClose(this.#rpc, async () => {
       checkArgument('publish', 'topic', topic, TOPIC)
-      checkOptions('publish', options, CALL_KINDS)
+      checkOptions('publish', options, CALL_VALIDATORS)
       return this.#publisher.publish(topic, message, options)
     })
   }
@@ -125,8 +129,8 @@ export class Cluster {
    */
   subscribe(topic: string, options: TopicOptions = {}): Subscription {
     checkArgument('subscribe', 'topic', topic, TOPIC)
-    checkOptions('subscribe', options, { signal: CALL_KINDS.signal })
-    return subscribe(this.#caller, this.kv, { topic, signal: options.signal })
+    checkOptions('subscribe', options, { signal: CALL_VALIDATORS.signal })
+    return subscribe(this.#rpc, this.kv, { topic, signal: options.signal })
   }
 
   /**
@@ -134,7 +138,7 @@ export class Cluster {
    * leadership is lost, the work's signal aborts, and the program campaigns again after it returns.
    */
   lead<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
-    return quietAtClose(this.#caller, () => this.#lead(name, work, options))
+    return quietAtClose(this.#rpc, () => this.#lead(name, work, options))
   }
 
   async #lead<T>(name: string, work: Work<T>, options: TenureOptions): Promise<T> {
@@ -160,7 +164,7 @@ export class Cluster {
    * meanwhile. To guard against that, write through the work's `kv` or use its fencing token.
    */
   lock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<T> {
-    return quietAtClose(this.#caller, async () => {
+    return quietAtClose(this.#rpc, async () => {
       checkLockArguments('lock', name, work, options)
       return this.#runOnce(lockClaim(name), work, options)
     })
@@ -172,7 +176,7 @@ export class Cluster {
    * default.
    */
   tryLock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<TryLockResult<T>> {
-    return quietAtClose(this.#caller, async () => {
+    return quietAtClose(this.#rpc, async () => {
       checkLockArguments('tryLock', name, work, options)
       const { signal, ttlSeconds, holder, timeoutMs = TIMEOUT_MS } = options
       const claim = { ...lockClaim(name), isTry: true } as const
@@ -196,7 +200,7 @@ export class Cluster {
     work: Work<T>,
     options: LockOptions = {},
   ): Promise<T> {
-    return quietAtClose(this.#caller, async () => {
+    return quietAtClose(this.#rpc, async () => {
       checkArgument('semaphore', 'permits', permits, PERMITS)
       checkLockArguments('semaphore', name, work, options)
       const subject = `a permit of the semaphore ${JSON.stringify(name)}`
@@ -214,15 +218,15 @@ export class Cluster {
     work: (tick: Tick) => unknown,
     options: ScheduleOptions = {},
   ): Promise<void> {
-    return quietAtClose(this.#caller, async () => {
-      await new Schedule(this.#caller, { name, cron, work, options }).run(this.locks)
+    return quietAtClose(this.#rpc, async () => {
+      await new Schedule(this.#rpc, { name, cron, work, options }).run(this.locks)
     })
   }
 
   /** Lists the running programs that have registered, oldest first. */
   async instances(options: CallOptions = {}): Promise<Instance[]> {
-    checkOptions('instances', options, CALL_KINDS)
-    return listInstances(this.#caller, this.registration, options)
+    checkOptions('instances', options, CALL_VALIDATORS)
+    return listInstances(this.#rpc, this.registration, options)
   }
 
   /**
@@ -232,8 +236,8 @@ export class Cluster {
   watchInstances(
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): AsyncGenerator<Instance[], void, void> {
-    checkOptions('watchInstances', options, { signal: CALL_KINDS.signal })
-    return watchInstances(this.#caller, this.registration, options.signal)
+    checkOptions('watchInstances', options, { signal: CALL_VALIDATORS.signal })
+    return watchInstances(this.#rpc, this.registration, options.signal)
   }
 
   /**
@@ -241,8 +245,8 @@ export class Cluster {
    * fields are replaced, and the others stay.
    */
   register(options: InstanceOptions & CallOptions = {}): Promise<Instance> {
-    return quietAtClose(this.#caller, async () => {
-      checkOptions('register', options, { ...INSTANCE_KINDS, ...CALL_KINDS })
+    return quietAtClose(this.#rpc, async () => {
+      checkOptions('register', options, { ...INSTANCE_VALIDATORS, ...CALL_VALIDATORS })
       const { signal, timeoutMs, ...fields } = options
       const checked = { ...fields, data: copyOfData(fields.data) }
       const record = await this.registration.register(checked, { signal, timeoutMs })
@@ -260,9 +264,7 @@ export class Cluster {
     work: (held: HeldPartition) => unknown,
     options: PartitionsOptions = {},
   ): Promise<Partitions> {
-    return quietAtClose(this.#caller, () =>
-      this.#partitionSets.join({ name, count, work, options }),
-    )
+    return quietAtClose(this.#rpc, () => this.#partitionSets.join({ name, count, work, options }))
   }
 
   /** Opens a replicated state machine that the application defines. The options apply to loading it. */
@@ -272,34 +274,34 @@ export class Cluster {
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
     const host = reportingTo(processWarnings(), definition.name)
-    return Machine.open(this.#caller, this.kv, definition, host, options)
+    return Machine.open(this.#rpc, this.kv, definition, host, options)
   }
 
   /** Lists the members, including every change that was acknowledged before the call. */
   async members(options: CallOptions = {}): Promise<ClusterMember[]> {
-    checkOptions('members', options, CALL_KINDS)
-    return listMembers(this.#caller, options)
+    checkOptions('members', options, CALL_VALIDATORS)
+    return listMembers(this.#rpc, options)
   }
 
   /** Removes a member by name or id. Rejects with MEMBERSHIP_UNSAFE if no majority would remain. */
   async removeMember(member: string, options: CallOptions = {}): Promise<void> {
     checkArgument('removeMember', 'member', member, MEMBER)
-    checkOptions('removeMember', options, CALL_KINDS)
-    const deadline = new Deadline(this.#caller, options)
-    await this.remove(idToRemove(await this.members(deadline.call), member), deadline)
+    checkOptions('removeMember', options, CALL_VALIDATORS)
+    const timeout = new CallTimeout(this.#rpc, options)
+    await this.remove(idToRemove(await this.members(timeout.call), member), timeout)
   }
 
   /** Makes this voter the Raft leader, or by default any other voter. Returns the new leader. */
   async transferLeadership(member?: string, options: CallOptions = {}): Promise<ClusterMember> {
     if (member !== undefined) checkArgument('transferLeadership', 'member', member, MEMBER)
-    checkOptions('transferLeadership', options, CALL_KINDS)
-    const deadline = new Deadline(this.#caller, options)
-    return moveLeader(this.#caller, { to: member, access: this.#access }, deadline)
+    checkOptions('transferLeadership', options, CALL_VALIDATORS)
+    const timeout = new CallTimeout(this.#rpc, options)
+    return moveLeader(this.#rpc, { to: member, access: this.#access }, timeout)
   }
 
   /** @internal */
-  protected remove(id: string, deadline: Deadline): Promise<void> {
-    return removeById(this.#caller, id, deadline)
+  protected remove(id: string, timeout: CallTimeout): Promise<void> {
+    return removeById(this.#rpc, id, timeout)
   }
 
   async #runOnce<T>(claim: Claim, work: Work<T>, options: LockOptions): Promise<T> {
@@ -317,9 +319,9 @@ export class Cluster {
   }
 }
 
-const MEMBER: Kind = { ...NAME, accepted: 'the name or id of a member' }
+const MEMBER: Validator = { ...NAME, accepted: 'the name or id of a member' }
 
-const PERMITS: Kind = { accepted: 'a whole number, at least 1', isValid: isWhole(1) }
+const PERMITS: Validator = { accepted: 'a whole number, at least 1', isValid: isWhole(1) }
 
 function lockClaim(name: string): Claim {
   return { path: `lock/${name}`, subject: `the lock ${JSON.stringify(name)}` }
@@ -333,5 +335,5 @@ function checkLockArguments(
 ): void {
   checkArgument(call, 'name', name, NAME)
   checkArgument(call, 'work', work, FUNCTION)
-  checkOptions(call, options, call === 'lead' ? HOLD_KINDS : LOCK_KINDS)
+  checkOptions(call, options, call === 'lead' ? HOLD_VALIDATORS : LOCK_VALIDATORS)
 }

@@ -5,7 +5,7 @@
 // The turns only save work. The compares of the commit keep transactions isolated.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
-import { type Caller, TIMEOUT_MS } from '../client/caller.ts'
+import { type RpcClient, TIMEOUT_MS } from '../client/rpc-client.ts'
 import type { CallOptions } from '../client/channel.ts'
 
 /** A transaction may make this many attempts even after its timeout, since its function may be slow. */
@@ -23,7 +23,7 @@ export type ConflictQueues = Map<string, Set<AbortController>>
 
 /** The retries of one transaction. */
 export class Retries implements Disposable {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #queues: ConflictQueues
   readonly #signal: AbortSignal | undefined
   readonly #timeoutMs: number
@@ -32,12 +32,12 @@ export class Retries implements Disposable {
   #queuedMs = 0
   #place: { readonly name: string; readonly turn: AbortController } | undefined
 
-  constructor(caller: Caller, queues: ConflictQueues, options: CallOptions) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, queues: ConflictQueues, options: CallOptions) {
+    this.#rpc = rpc
     this.#queues = queues
     this.#signal = options.signal
     this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS
-    this.#startedMs = caller.clock.monotonicMs()
+    this.#startedMs = rpc.clock.monotonicMs()
   }
 
   /** Runs the transaction's function. */
@@ -57,7 +57,7 @@ export class Retries implements Disposable {
    * known. Rejects with CONDITION_FAILED if it must give up, or with the reason of the signal.
    */
   async afterConflict(key: Uint8Array | undefined): Promise<'atOnce' | 'queued'> {
-    const { clock } = this.#caller
+    const { clock } = this.#rpc
     const nowMs = clock.monotonicMs()
     const isLate = nowMs - this.#startedMs >= this.#timeoutMs
     if (++this.#conflictCount >= ATTEMPTS_MIN && isLate) throw this.#tooManyConflicts()
@@ -65,7 +65,7 @@ export class Retries implements Disposable {
     const turn = this.#join(Buffer.from(key).toString('latin1'))
     if (turn.aborted) return 'atOnce'
     const woken = this.#signal === undefined ? turn : AbortSignal.any([turn, this.#signal])
-    await this.#caller.pause(Math.min(this.#timeoutMs - this.#queuedMs, WAIT_MS_MAX), woken)
+    await this.#rpc.pause(Math.min(this.#timeoutMs - this.#queuedMs, WAIT_MS_MAX), woken)
     this.#signal?.throwIfAborted()
     this.#queuedMs += clock.monotonicMs() - nowMs
     if (!turn.aborted) throw this.#tooManyConflicts()
@@ -105,7 +105,7 @@ export class Retries implements Disposable {
   }
 
   async #releaseAllIfSlow(ended: AbortSignal): Promise<void> {
-    await this.#caller.pause(TURN_MS_MAX, ended)
+    await this.#rpc.pause(TURN_MS_MAX, ended)
     const queue = this.#queue
     if (ended.aborted || queue === undefined || this.#place === undefined) return
     this.#queues.delete(this.#place.name)

@@ -3,20 +3,20 @@
 import { hostname } from 'node:os'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { parseLeniently, type Parsed, splitList, unwrap } from '../../../lib/config/typed-text.ts'
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import { Cluster } from './cluster.ts'
 import { type ClientTls, type Credentials, readTls } from '../client/credentials.ts'
 import { type Access, dial } from '../client/dial.ts'
 import {
-  DISCOVER_KINDS,
+  DISCOVER_VALIDATORS,
   type DiscoverOptions,
   hasDiscovery,
   readDiscovery,
 } from './discovery/options.ts'
 import { locatingChannel } from './discovery/routed-channel.ts'
 import { INSTANCE, type InstanceOptions, readInstanceOption } from './instances/instance-options.ts'
-import { accountOf, LOGIN_KINDS, type LoginOptions } from './login-options.ts'
-import { checkOptions, type Kinds } from './options.ts'
+import { accountOf, LOGIN_VALIDATORS, type LoginOptions } from './login-options.ts'
+import { checkOptions, type Validators } from './options.ts'
 import { warner } from './warnings.ts'
 
 const GIVEN_LENGTH_MAX = 200
@@ -40,13 +40,13 @@ export interface JoinOptions extends Omit<ConnectOptions, 'instance'> {
 }
 
 export class ConnectedCluster extends Cluster {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
 
   /** @internal */
-  constructor(caller: Caller, access: Access, holder = processName()) {
-    super(caller, holder, () => access)
-    this.#caller = caller
-    caller.warn = warner(undefined)
+  constructor(rpc: RpcClient, access: Access, holder = processName()) {
+    super(rpc, holder, () => access)
+    this.#rpc = rpc
+    rpc.warn = warner(undefined)
   }
 
   /** Releases this client's locks and leaderships, then closes its connection. Never rejects. */
@@ -54,7 +54,7 @@ export class ConnectedCluster extends Cluster {
     const released = Promise.all([this.locks.close(), this.registration.close()])
     // A client that holds nothing is closed before this call returns.
     if (this.locks.hasLeases || this.registration.hasLease) await released
-    this.#caller.close()
+    this.#rpc.close()
   }
 
   [Symbol.dispose](): void {
@@ -67,13 +67,13 @@ export class ConnectedCluster extends Cluster {
 }
 
 /** These check only the types. The values are validated where they are parsed. */
-export const CONNECT_KINDS: Kinds<Omit<ConnectOptions, 'instance'>> = {
+export const CONNECT_VALIDATORS: Validators<Omit<ConnectOptions, 'instance'>> = {
   endpoints: { accepted: 'the client URLs of members', isValid: () => true },
   tls: {
     accepted: '{ ca, cert, key }',
     isValid: (value) => typeof value === 'object' && value !== null,
   },
-  ...LOGIN_KINDS,
+  ...LOGIN_VALIDATORS,
 }
 
 /**
@@ -82,21 +82,25 @@ export const CONNECT_KINDS: Kinds<Omit<ConnectOptions, 'instance'>> = {
  */
 export function connect(options: ConnectOptions | DiscoveredOptions = {}): ConnectedCluster {
   const hasEndpoints = (options as Partial<ConnectOptions> | null)?.endpoints !== undefined
-  const kinds = { ...CONNECT_KINDS, instance: INSTANCE, ...(hasEndpoints ? {} : DISCOVER_KINDS) }
-  checkOptions('connect', options, kinds)
+  const validators = {
+    ...CONNECT_VALIDATORS,
+    instance: INSTANCE,
+    ...(hasEndpoints ? {} : DISCOVER_VALIDATORS),
+  }
+  checkOptions('connect', options, validators)
   const instance = readInstanceOption('connect', options.instance)
-  const { caller, access } =
+  const { rpc, access } =
     !hasEndpoints && hasDiscovery(options as DiscoveredOptions)
       ? locatingChannel(readDiscovery(options), accountOf('connect', options), warner(undefined))
       : dialEndpoints(options as ConnectOptions)
-  const cluster = new ConnectedCluster(caller, access)
+  const cluster = new ConnectedCluster(rpc, access)
   if (instance !== undefined) cluster.registration.start(instance)
   return cluster
 }
 
-function dialEndpoints(options: ConnectOptions): { caller: Caller; access: Access } {
+function dialEndpoints(options: ConnectOptions): { rpc: RpcClient; access: Access } {
   const { urls, access } = readConnectOptions('connect', options)
-  return { caller: dial(urls, access), access }
+  return { rpc: dial(urls, access), access }
 }
 
 /** @internal `call` names the function in errors. */

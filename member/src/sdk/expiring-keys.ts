@@ -2,7 +2,7 @@
 // member, or a cluster below feature level 3) refuses them without any effect, and lease-fallback.ts
 // then takes over. Nothing is remembered, so the first call after a finalize uses deadlines.
 
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import type { CallOptions } from '../client/channel.ts'
 import type { KeyRange } from '../client/key-order.ts'
 import { DEADLINES, EXPIRING_PUT, EXPIRING_TXN, INCREMENT, TOUCH, TXN } from '../client/methods.ts'
@@ -17,7 +17,7 @@ import {
 import type { LockOwnership } from './compares.ts'
 import { type Expiry, expiryOf, type Incremented } from './expiry.ts'
 import { type Increment, LeaseFallback } from './lease-fallback.ts'
-import { Deadline } from './membership.ts'
+import { CallTimeout } from './call-timeout.ts'
 import { SpaceGuard } from './space-guard.ts'
 
 export interface Lifetime {
@@ -29,19 +29,19 @@ export interface Lifetime {
 export type Lifetimes = ReadonlyMap<PutRequest, Lifetime>
 
 export class ExpiringKeys {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #fence: Fence | undefined
   /** Writes under a lock read its key, so the end of the lock can wait for them. */
   readonly #reads: readonly KeyRange[] | undefined
   readonly #fallback: LeaseFallback
   readonly #guard: SpaceGuard
 
-  constructor(caller: Caller, ownership: LockOwnership | undefined) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, ownership: LockOwnership | undefined) {
+    this.#rpc = rpc
     this.#fence = ownership && { key: ownership.key, createRevision: ownership.token }
     this.#reads = ownership && [ownership]
-    this.#fallback = new LeaseFallback(caller, ownership)
-    this.#guard = new SpaceGuard(caller)
+    this.#fallback = new LeaseFallback(rpc, ownership)
+    this.#guard = new SpaceGuard(rpc)
   }
 
   /** Commits a transaction whose puts are all directly in its success branch. */
@@ -53,7 +53,7 @@ export class ExpiringKeys {
     }: { readonly lifetimes: Lifetimes | undefined; readonly writes: readonly KeyRange[] },
     options: CallOptions,
   ): Promise<TxnResponse> {
-    const { queue } = this.#caller
+    const { queue } = this.#rpc
     const reads = txn.compare
     const puts: PutRequest[] = []
     for (const { request } of txn.success)
@@ -65,8 +65,8 @@ export class ExpiringKeys {
       const { ttlSeconds = 0, disposable } = lifetimes.get(put) ?? {}
       return { ttlMs: 1000 * ttlSeconds, deadlineMs: 0, disposable: disposableNumber(disposable) }
     })
-    const deadline = new Deadline(this.#caller, options)
-    const fallback = () => this.#commitWithLeases(txn, lifetimes, deadline)
+    const timeout = new CallTimeout(this.#rpc, options)
+    const fallback = () => this.#commitWithLeases(txn, lifetimes, timeout)
     const request = { txn, expiries }
     return queue.call({ method: EXPIRING_TXN, request, reads, writes, fallback }, options)
   }
@@ -86,22 +86,19 @@ export class ExpiringKeys {
       deadlineMs: 0,
       disposable: disposableNumber(lifetime.disposable),
     }
-    const deadline = new Deadline(this.#caller, options)
+    const timeout = new CallTimeout(this.#rpc, options)
     const fallback = () => {
       const txn = newTxnRequest({ success: [{ request: { type: 'requestPut', value: put } }] })
-      return this.#commitWithLeases(txn, new Map([[put, lifetime]]), deadline)
+      return this.#commitWithLeases(txn, new Map([[put, lifetime]]), timeout)
     }
-    return this.#caller.queue.call(
-      { method: EXPIRING_PUT, request, writes: [put], fallback },
-      options,
-    )
+    return this.#rpc.queue.call({ method: EXPIRING_PUT, request, writes: [put], fallback }, options)
   }
 
-  async #commitWithLeases(txn: TxnRequest, lifetimes: Lifetimes, deadline: Deadline) {
+  async #commitWithLeases(txn: TxnRequest, lifetimes: Lifetimes, timeout: CallTimeout) {
     for (const [{ key, value }, { disposable }] of lifetimes) {
-      if (disposable !== undefined) await this.#guard.admit(key.length + value.length, deadline)
+      if (disposable !== undefined) await this.#guard.admit(key.length + value.length, timeout)
     }
-    return this.#fallback.commit(txn, lifetimes, deadline)
+    return this.#fallback.commit(txn, lifetimes, timeout)
   }
 
   async touch(
@@ -110,13 +107,13 @@ export class ExpiringKeys {
     options: CallOptions,
   ): Promise<Expiry | undefined> {
     const request = { key, ttlMs: 1000 * ttlSeconds, fence: this.#fence }
-    const deadline = new Deadline(this.#caller, options)
-    const fallback = () => this.#fallback.touch(key, ttlSeconds, deadline)
+    const timeout = new CallTimeout(this.#rpc, options)
+    const fallback = () => this.#fallback.touch(key, ttlSeconds, timeout)
     const call = { method: TOUCH, request, reads: this.#reads, writes: [request], fallback }
-    const done = await this.#caller.queue.call(call, options)
+    const done = await this.#rpc.queue.call(call, options)
     if (done === undefined) return undefined
     if ('timeMs' in done) return expiryOf(done.deadlineMs, done.timeMs)
-    await this.#caller.afterWrite?.(call.writes, done.revision, deadline.call)
+    await this.#rpc.afterWrite?.(call.writes, done.revision, timeout.call)
     return done.expiry
   }
 
@@ -124,32 +121,32 @@ export class ExpiringKeys {
     const { key, by, ttlSeconds = 0 } = increment
     const disposable = disposableNumber(increment.disposable)
     const request = { key, by, ttlMs: 1000 * ttlSeconds, fence: this.#fence, disposable }
-    const deadline = new Deadline(this.#caller, options)
+    const timeout = new CallTimeout(this.#rpc, options)
     const fallback = async (): Promise<Incremented> => {
-      if (disposable !== 0) await this.#guard.admit(key.length, deadline)
-      return this.#fallback.increment(increment, deadline)
+      if (disposable !== 0) await this.#guard.admit(key.length, timeout)
+      return this.#fallback.increment(increment, timeout)
     }
     const call = { method: INCREMENT, request, reads: this.#reads, writes: [request], fallback }
-    let done = await this.#caller.queue.call(call, options)
+    let done = await this.#rpc.queue.call(call, options)
     if ('timeMs' in done) {
       const { value, header, deadlineMs, timeMs, lease } = done
       let expiry = expiryOf(deadlineMs, timeMs)
-      if (lease !== 0n) expiry ??= await this.#fallback.expiryAfterWrite(lease, deadline)
+      if (lease !== 0n) expiry ??= await this.#fallback.expiryAfterWrite(lease, timeout)
       done = { value, revision: header?.revision ?? 0, expiry }
     }
-    const { afterWrite } = this.#caller
-    if (afterWrite !== undefined) await afterWrite(call.writes, done.revision, deadline.call)
+    const { afterWrite } = this.#rpc
+    if (afterWrite !== undefined) await afterWrite(call.writes, done.revision, timeout.call)
     return done
   }
 
   async expiry(key: Uint8Array, options: CallOptions): Promise<Expiry | undefined> {
     const request = newDeadlinesRequest({ key })
-    const deadline = new Deadline(this.#caller, options)
-    const fallback = () => this.#fallback.expiry(key, deadline)
+    const timeout = new CallTimeout(this.#rpc, options)
+    const fallback = () => this.#fallback.expiry(key, timeout)
     const call = { method: DEADLINES, request, reads: [request], fallback }
-    const found = await this.#caller.queue.call(call, options)
+    const found = await this.#rpc.queue.call(call, options)
     if (found === undefined || !('timeMs' in found)) return found
     const { deadlineMs = 0, lease = 0n } = found.keys[0] ?? {}
-    return expiryOf(deadlineMs, found.timeMs) ?? this.#fallback.expiryOfLease(lease, deadline)
+    return expiryOf(deadlineMs, found.timeMs) ?? this.#fallback.expiryOfLease(lease, timeout)
   }
 }

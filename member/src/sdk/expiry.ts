@@ -1,11 +1,11 @@
 // The public types of deadlines and counters, and the check of a time to live.
 
-import { isWhole, type Kind } from './options.ts'
+import { isWhole, type Validator } from './options.ts'
 
 /** This is about 285 years. Leases, which older clusters use instead, have the same limit. */
 export const TTL_SECONDS_MAX = 9_000_000_000
 
-export const TTL: Kind = {
+export const TTL: Validator = {
   accepted: 'a whole number of seconds, from 1 to 9,000,000,000',
   isValid: (value) => isWhole(1)(value) && (value as number) <= TTL_SECONDS_MAX,
 }

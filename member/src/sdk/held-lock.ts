@@ -1,7 +1,7 @@
 // A lock while its work runs. It aborts the work's signal when the lock may have been lost.
 
 import { hasCode, type RaftbaseError } from '../../../lib/errors.ts'
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import type { CallOptions } from '../client/channel.ts'
 import { RANGE } from '../client/methods.ts'
 import { newRangeRequest } from '../wire/kv.gen.ts'
@@ -31,7 +31,7 @@ interface Acquisition {
 }
 
 export class HeldLock {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #lease: Lease
   readonly #ownership: LockOwnership
   /** Aborts when the lock is lost or its work has ended. */
@@ -40,14 +40,14 @@ export class HeldLock {
   #error: RaftbaseError | undefined
   readonly held: Held
 
-  constructor(caller: Caller, acquisition: Acquisition, signal: AbortSignal | undefined) {
+  constructor(rpc: RpcClient, acquisition: Acquisition, signal: AbortSignal | undefined) {
     const { subject, lease, ownership, revision } = acquisition
     const work = new AbortController()
-    this.#caller = caller
+    this.#rpc = rpc
     this.#lease = lease
     this.#ownership = ownership
     this.#unlink = abortWith(work, signal)
-    this.held = { signal: work.signal, token: ownership.token, kv: new Keys(caller, ownership) }
+    this.held = { signal: work.signal, token: ownership.token, kv: new Keys(rpc, ownership) }
     const onLost = (loss: Loss): void => {
       this.#error = lossError(subject, loss)
       this.#watching.abort()
@@ -97,7 +97,7 @@ export class HeldLock {
     const { key, token } = this.#ownership
     // As a writer of the key, it waits for the writes under this lock that were not awaited.
     const call = { method: RANGE, request: newRangeRequest({ key }), writes: [{ key }] }
-    const { kvs, header } = await this.#caller.queue.call(call, options)
+    const { kvs, header } = await this.#rpc.queue.call(call, options)
     if (kvs[0]?.createRevision === token && header !== undefined) return header.revision
     this.#lease.lose({ reason: 'deleted' })
     return undefined
@@ -123,7 +123,7 @@ export class HeldLock {
   async #watchFrom(since: number): Promise<'deleted' | 'compacted'> {
     const options = { key: this.#ownership.key, since, signal: this.#watching.signal }
     try {
-      for await (const { type } of changesOf(this.#caller, this.held.kv, options)) {
+      for await (const { type } of changesOf(this.#rpc, this.held.kv, options)) {
         if (type === 'delete') break
       }
       return 'deleted'

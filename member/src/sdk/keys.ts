@@ -17,10 +17,10 @@ import {
   type TxnResponse,
 } from '../wire/kv.gen.ts'
 import { DISPOSABLE_CLASSES } from '../wire/disposable.ts'
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import type { CallOptions } from '../client/channel.ts'
 import type { KeyRange } from '../client/key-order.ts'
-import { Deadline } from './membership.ts'
+import { CallTimeout } from './call-timeout.ts'
 import {
   fenced,
   foundAt,
@@ -45,15 +45,15 @@ import { type Expiry, type Incremented, TTL } from './expiry.ts'
 import { DELETE_RANGE, type Method, PUT, RANGE } from '../client/methods.ts'
 import {
   absentBeside,
-  CALL_KINDS,
+  CALL_VALIDATORS,
   checkArgument,
   checkOptions,
   FLAG,
   FUNCTION,
   isWhole,
   KEY,
-  type Kind,
-  type Kinds,
+  type Validator,
+  type Validators,
   NAME,
   REVISION,
 } from './options.ts'
@@ -124,8 +124,12 @@ export interface IncrementOptions extends CallOptions {
   readonly disposable?: DisposableClass | undefined
 }
 
-const READ_KINDS: Kinds<ReadOptions> = { revision: REVISION, isLocal: FLAG, ...CALL_KINDS }
-const LIST_KINDS: Kinds<ListOptions> = {
+const READ_VALIDATORS: Validators<ReadOptions> = {
+  revision: REVISION,
+  isLocal: FLAG,
+  ...CALL_VALIDATORS,
+}
+const LIST_VALIDATORS: Validators<ListOptions> = {
   prefix: KEY,
   after: KEY,
   reverse: FLAG,
@@ -137,26 +141,26 @@ const LIST_KINDS: Kinds<ListOptions> = {
     accepted: "'throw' or 'continue'",
     isValid: (value) => value === 'throw' || value === 'continue',
   },
-  ...READ_KINDS,
+  ...READ_VALIDATORS,
 }
-const WRITE_KINDS: Kinds<WriteOptions> = { ifRevision: REVISION, ...CALL_KINDS }
-const DISPOSABLE: Kind = {
+const WRITE_VALIDATORS: Validators<WriteOptions> = { ifRevision: REVISION, ...CALL_VALIDATORS }
+const DISPOSABLE: Validator = {
   accepted: "'cache', 'counter' or 'message'",
   isValid: (value) => DISPOSABLE_CLASSES.some((name) => name === value),
 }
-const PUT_KINDS: Kinds<PutOptions> = {
+const PUT_VALIDATORS: Validators<PutOptions> = {
   ttlSeconds: TTL,
   keepTtl: FLAG,
   disposable: DISPOSABLE,
-  ...WRITE_KINDS,
+  ...WRITE_VALIDATORS,
 }
-const TOUCH_KINDS: Kinds<TouchOptions> = { ttlSeconds: TTL, ...CALL_KINDS }
-const INCREMENT_KINDS: Kinds<IncrementOptions> = {
+const TOUCH_VALIDATORS: Validators<TouchOptions> = { ttlSeconds: TTL, ...CALL_VALIDATORS }
+const INCREMENT_VALIDATORS: Validators<IncrementOptions> = {
   by: { accepted: 'a safe integer', isValid: Number.isSafeInteger },
   disposable: DISPOSABLE,
-  ...TOUCH_KINDS,
+  ...TOUCH_VALIDATORS,
 }
-const DELETED: Kind = {
+const DELETED: Validator = {
   accepted: 'text or a Uint8Array, or { prefix } for all keys with a prefix',
   isValid: (value) => KEY.isValid(value) || (typeof value === 'object' && value !== null),
 }
@@ -172,21 +176,21 @@ export interface Deleted extends Written {
 }
 
 export class Keys {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #ownership: LockOwnership | undefined
   readonly #conflictQueues: ConflictQueues = new Map()
   readonly #expiring: ExpiringKeys
 
   /** @internal With `ownership`, every write fails with LOCK_LOST once the lock is lost. */
-  constructor(caller: Caller, ownership?: LockOwnership) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, ownership?: LockOwnership) {
+    this.#rpc = rpc
     this.#ownership = ownership
-    this.#expiring = new ExpiringKeys(caller, ownership)
+    this.#expiring = new ExpiringKeys(rpc, ownership)
   }
 
   /** Reads a key. By default the read is linearizable: it sees every acknowledged write. */
   async get(key: Key, options: ReadOptions = {}): Promise<Entry | Missing> {
-    checkOptions('kv.get', options, READ_KINDS)
+    checkOptions('kv.get', options, READ_VALIDATORS)
     const request = newRangeRequest({ key: keyBytes(key), ...readFields(options) })
     const { kvs } = await this.#range(request, request, options)
     return kvs[0] === undefined ? MISSING : new Entry(kvs[0])
@@ -194,7 +198,7 @@ export class Keys {
 
   /** Yields entries in key order, all from the same revision. */
   list(options: ListOptions = {}): AsyncGenerator<Entry, void, void> {
-    checkOptions('kv.list', options, LIST_KINDS)
+    checkOptions('kv.list', options, LIST_VALIDATORS)
     return this.#list(options)
   }
 
@@ -220,7 +224,7 @@ export class Keys {
       (request) =>
         isOrdered
           ? this.#range(request, { key: bytes, rangeEnd }, options)
-          : this.#caller.call(RANGE, request, options),
+          : this.#rpc.call(RANGE, request, options),
       after === undefined ? range : restOf(range, keyBytes(after, 'after')),
       { limit, allowsChanges: options.compacted === 'continue' },
     )
@@ -228,8 +232,8 @@ export class Keys {
 
   /** Writes a key. Strings and bytes are stored unchanged, and other values as JSON. */
   put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
-    return quietAtClose(this.#caller, async () => {
-      checkOptions('kv.put', options, PUT_KINDS)
+    return quietAtClose(this.#rpc, async () => {
+      checkOptions('kv.put', options, PUT_VALIDATORS)
       const { ttlSeconds, disposable, ifRevision, keepTtl: ignoreLease = false } = options
       if (ignoreLease) checkArgument('kv.put', 'ttlSeconds', ttlSeconds, absentBeside('keepTtl'))
       const isLasting = ttlSeconds === undefined && disposable === undefined
@@ -251,7 +255,7 @@ export class Keys {
 
   /** Returns when a key expires, or undefined if it does not exist or has no time to live. */
   async expiry(key: Key, options: CallOptions = {}): Promise<Expiry | undefined> {
-    checkOptions('kv.expiry', options, CALL_KINDS)
+    checkOptions('kv.expiry', options, CALL_VALIDATORS)
     return this.#expiring.expiry(keyBytes(key), options)
   }
 
@@ -260,8 +264,8 @@ export class Keys {
    * undefined if the key does not exist or has expired.
    */
   touch(key: Key, options: TouchOptions): Promise<Expiry | undefined> {
-    return quietAtClose(this.#caller, async () => {
-      checkOptions('kv.touch', options, TOUCH_KINDS)
+    return quietAtClose(this.#rpc, async () => {
+      checkOptions('kv.touch', options, TOUCH_VALIDATORS)
       checkArgument('kv.touch', 'ttlSeconds', options.ttlSeconds, TTL)
       return this.#expiring.touch(keyBytes(key), options.ttlSeconds, options)
     })
@@ -272,8 +276,8 @@ export class Keys {
    * with INVALID_ARGUMENT if the key's value or the sum is not a safe integer.
    */
   increment(key: Key, options: IncrementOptions = {}): Promise<Incremented> {
-    return quietAtClose(this.#caller, async () => {
-      checkOptions('kv.increment', options, INCREMENT_KINDS)
+    return quietAtClose(this.#rpc, async () => {
+      checkOptions('kv.increment', options, INCREMENT_VALIDATORS)
       const { by = 1, ttlSeconds, disposable } = options
       return this.#expiring.increment({ key: keyBytes(key), by, ttlSeconds, disposable }, options)
     })
@@ -281,8 +285,8 @@ export class Keys {
 
   /** Deletes one key, or all keys with a prefix. */
   delete(key: Key | { readonly prefix: Key }, options: WriteOptions = {}): Promise<Deleted> {
-    return quietAtClose(this.#caller, async () => {
-      checkOptions('kv.delete', options, WRITE_KINDS)
+    return quietAtClose(this.#rpc, async () => {
+      checkOptions('kv.delete', options, WRITE_VALIDATORS)
       checkArgument('kv.delete', 'key', key, DELETED)
       const isOne = isKey(key)
       if (!isOne) checkOptions('kv.delete', key, { prefix: KEY })
@@ -309,8 +313,8 @@ export class Keys {
    * at its `ifRevision`. Unlike `transaction`, it reads nothing and does not run again.
    */
   write(writes: readonly KeyWrite[], options: CallOptions = {}): Promise<Written> {
-    return quietAtClose(this.#caller, async () => {
-      checkOptions('kv.write', options, CALL_KINDS)
+    return quietAtClose(this.#rpc, async () => {
+      checkOptions('kv.write', options, CALL_VALIDATORS)
       const { compares, operations, lifetimes } = operationsOf(writes)
       const { revision } = await this.#writeIf(compares, operations, options, lifetimes)
       return { revision }
@@ -323,8 +327,8 @@ export class Keys {
    */
   async trimHistory(name: string, options: CallOptions = {}): Promise<void> {
     checkArgument('kv.trimHistory', 'name', name, NAME)
-    checkOptions('kv.trimHistory', options, CALL_KINDS)
-    await this.#caller.call(TRIM_HISTORY, { name }, options)
+    checkOptions('kv.trimHistory', options, CALL_VALIDATORS)
+    await this.#rpc.call(TRIM_HISTORY, { name }, options)
   }
 
   /**
@@ -336,7 +340,7 @@ export class Keys {
     work: (transaction: Transaction) => Promise<T> | T,
     options: CallOptions = {},
   ): Promise<T> {
-    return quietAtClose(this.#caller, () => this.#transaction(work, options))
+    return quietAtClose(this.#rpc, () => this.#transaction(work, options))
   }
 
   async #transaction<T>(
@@ -344,11 +348,11 @@ export class Keys {
     options: CallOptions,
   ): Promise<T> {
     checkArgument('kv.transaction', 'work', work, FUNCTION)
-    checkOptions('kv.transaction', options, CALL_KINDS)
-    using retries = new Retries(this.#caller, this.#conflictQueues, options)
+    checkOptions('kv.transaction', options, CALL_VALIDATORS)
+    using retries = new Retries(this.#rpc, this.#conflictQueues, options)
     const reader = new OrderedReader(
       (key, revision) => this.#read(key, revision, options),
-      this.#caller.queue.hasWrites,
+      this.#rpc.queue.hasWrites,
     )
     const { read } = reader
     for (let nextRead = read; ; ) {
@@ -394,8 +398,8 @@ export class Keys {
   /** Local reads and reads of a past revision have no place in the order of calls. */
   #range(request: RangeRequest, range: KeyRange, options: ReadOptions): Promise<RangeResponse> {
     if (request.serializable || request.revision > 0n)
-      return this.#caller.call(RANGE, request, options)
-    return this.#caller.queue.call({ method: RANGE, request, reads: [range] }, options)
+      return this.#rpc.call(RANGE, request, options)
+    return this.#rpc.queue.call({ method: RANGE, request, reads: [range] }, options)
   }
 
   #write<Request extends KeyRange, Response extends Headed>(
@@ -405,21 +409,21 @@ export class Keys {
   ): Promise<Response> {
     const writes = [request]
     return this.#announced(
-      this.#caller.queue.call({ method, request, writes }, options),
+      this.#rpc.queue.call({ method, request, writes }, options),
       writes,
       options,
     )
   }
 
-  /** Resolves as `write` does, once the caller's `afterWrite` has seen it. */
+  /** Resolves as `write` does, once the RPC client's `afterWrite` has seen it. */
   #announced<Response extends Headed>(
     write: Promise<Response>,
     ranges: readonly KeyRange[],
     options: CallOptions,
   ): Promise<Response> {
-    const deadline = new Deadline(this.#caller, options)
+    const timeout = new CallTimeout(this.#rpc, options)
     return write.then((response) => {
-      const seen = this.#caller.afterWrite?.(ranges, writtenAt(response).revision, deadline.call)
+      const seen = this.#rpc.afterWrite?.(ranges, writtenAt(response).revision, timeout.call)
       return seen?.then(() => response) ?? response
     }, explainMissingKey)
   }

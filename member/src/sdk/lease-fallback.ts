@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Caller, SharedLease } from '../client/caller.ts'
+import type { RpcClient, SharedLease } from '../client/rpc-client.ts'
 import { LEASE_GRANT, RANGE, TIME_TO_LIVE, TXN } from '../client/methods.ts'
 import {
   type Compare,
@@ -20,7 +20,7 @@ import { newLeaseTimeToLiveRequest } from '../wire/lease.gen.ts'
 import { addToCounter, COUNTER_REFUSALS } from '../wire/counter.ts'
 import { exists, fenced, type LockOwnership, mustHaveHeld, unchanged } from './compares.ts'
 import { type Expiry, type Incremented, TTL_SECONDS_MAX } from './expiry.ts'
-import type { Deadline } from './membership.ts'
+import type { CallTimeout } from './call-timeout.ts'
 
 const SHARED_SECONDS = 1
 /** After a conflict, an increment pauses for a random time below a limit that doubles up to this. */
@@ -33,73 +33,73 @@ export interface Increment {
 }
 
 export class LeaseFallback {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #ownership: LockOwnership | undefined
 
-  constructor(caller: Caller, ownership: LockOwnership | undefined) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, ownership: LockOwnership | undefined) {
+    this.#rpc = rpc
     this.#ownership = ownership
   }
 
   async commit(
     txn: TxnRequest,
     lifetimes: ReadonlyMap<PutRequest, Pick<Increment, 'ttlSeconds'>>,
-    deadline: Deadline,
+    timeout: CallTimeout,
   ): Promise<TxnResponse> {
     const success: RequestOp[] = []
     for (const op of txn.success) {
       const put = op.request?.type === 'requestPut' ? op.request.value : undefined
       const ttlSeconds = put && lifetimes.get(put)?.ttlSeconds
       if (ttlSeconds === undefined) success.push(op)
-      else success.push(putOp({ ...put, lease: await this.#leaseFor(ttlSeconds, deadline) }))
+      else success.push(putOp({ ...put, lease: await this.#leaseFor(ttlSeconds, timeout) }))
     }
-    return this.#caller.call(TXN, { ...txn, success }, deadline.call)
+    return this.#rpc.call(TXN, { ...txn, success }, timeout.call)
   }
 
   async touch(
     key: Uint8Array,
     ttlSeconds: number,
-    deadline: Deadline,
+    timeout: CallTimeout,
   ): Promise<{ readonly revision: number; readonly expiry: Expiry } | undefined> {
-    const lease = await this.#leaseFor(ttlSeconds, deadline)
+    const lease = await this.#leaseFor(ttlSeconds, timeout)
     const put = putOp({ key, lease, ignoreValue: true })
-    const revision = await this.#maybeWrite(exists(key), put, deadline)
+    const revision = await this.#maybeWrite(exists(key), put, timeout)
     return revision === undefined ? undefined : { revision, expiry: this.#expiryIn(ttlSeconds) }
   }
 
   /** Only a failed comparison is retried, which proves that the increment was not applied. */
-  async increment(increment: Increment, deadline: Deadline): Promise<Incremented> {
+  async increment(increment: Increment, timeout: CallTimeout): Promise<Incremented> {
     for (let limitMs = 4; ; limitMs = Math.min(2 * limitMs, PAUSE_MS_MAX)) {
-      const incremented = await this.#maybeIncrement(increment, deadline)
+      const incremented = await this.#maybeIncrement(increment, timeout)
       if (incremented !== undefined) return incremented
       const pauseMs = Number(this.#random() % BigInt(limitMs))
-      if (pauseMs >= deadline.leftMs) {
+      if (pauseMs >= timeout.leftMs) {
         const message =
           'other writes of the key conflicted with the increment until its timeout: finalize the cluster at feature level 3, where increments never conflict'
         throw new RaftbaseError('TIMEOUT', message)
       }
-      await this.#caller.pause(pauseMs, deadline.call.signal)
+      await this.#rpc.pause(pauseMs, timeout.call.signal)
     }
   }
 
-  async expiry(key: Uint8Array, deadline: Deadline): Promise<Expiry | undefined> {
+  async expiry(key: Uint8Array, timeout: CallTimeout): Promise<Expiry | undefined> {
     const request = newRangeRequest({ key, keysOnly: true })
-    const { kvs } = await this.#caller.call(RANGE, request, deadline.call)
-    return this.expiryOfLease(kvs[0]?.lease ?? 0n, deadline)
+    const { kvs } = await this.#rpc.call(RANGE, request, timeout.call)
+    return this.expiryOfLease(kvs[0]?.lease ?? 0n, timeout)
   }
 
   /** Returns undefined for the lease 0, which means none. */
-  async expiryOfLease(lease: bigint, deadline: Deadline): Promise<Expiry | undefined> {
+  async expiryOfLease(lease: bigint, timeout: CallTimeout): Promise<Expiry | undefined> {
     if (lease === 0n) return undefined
     const request = newLeaseTimeToLiveRequest({ ID: lease })
-    const { TTL } = await this.#caller.call(TIME_TO_LIVE, request, deadline.call)
+    const { TTL } = await this.#rpc.call(TIME_TO_LIVE, request, timeout.call)
     return this.#expiryIn(Math.max(0, Number(TTL)))
   }
 
   /** The write has been applied, so a failure must not have a code that invites a retry. */
-  async expiryAfterWrite(lease: bigint, deadline: Deadline): Promise<Expiry | undefined> {
+  async expiryAfterWrite(lease: bigint, timeout: CallTimeout): Promise<Expiry | undefined> {
     try {
-      return await this.expiryOfLease(lease, deadline)
+      return await this.expiryOfLease(lease, timeout)
     } catch (cause) {
       const message = "the write was applied, but the key's lease could not be read afterwards"
       throw new RaftbaseError('OUTCOME_UNKNOWN', message, { cause })
@@ -108,23 +108,23 @@ export class LeaseFallback {
 
   async #maybeIncrement(
     { key, by, ttlSeconds }: Increment,
-    deadline: Deadline,
+    timeout: CallTimeout,
   ): Promise<Incremented | undefined> {
-    const [found] = (await this.#caller.call(RANGE, newRangeRequest({ key }), deadline.call)).kvs
+    const [found] = (await this.#rpc.call(RANGE, newRangeRequest({ key }), timeout.call)).kvs
     const value = found === undefined ? by : addToCounter(found.value, by)
     if (typeof value === 'string') {
       const details = { reason: value }
       throw new RaftbaseError('INVALID_ARGUMENT', COUNTER_REFUSALS[value], { details })
     }
     const expires = (found?.lease ?? 0n) === 0n && ttlSeconds !== undefined
-    const lease = expires ? await this.#leaseFor(ttlSeconds, deadline) : 0n
+    const lease = expires ? await this.#leaseFor(ttlSeconds, timeout) : 0n
     const ignoreLease = found !== undefined && !expires
     const put = putOp({ key, value: Buffer.from(String(value)), lease, ignoreLease })
-    const revision = await this.#maybeWrite(unchanged(key, found?.modRevision ?? 0), put, deadline)
+    const revision = await this.#maybeWrite(unchanged(key, found?.modRevision ?? 0), put, timeout)
     if (revision === undefined) return undefined
     const expiry = expires
       ? this.#expiryIn(ttlSeconds)
-      : await this.expiryAfterWrite(found?.lease ?? 0n, deadline)
+      : await this.expiryAfterWrite(found?.lease ?? 0n, timeout)
     return { value, revision, expiry }
   }
 
@@ -132,21 +132,21 @@ export class LeaseFallback {
   async #maybeWrite(
     condition: Compare,
     write: RequestOp,
-    deadline: Deadline,
+    timeout: CallTimeout,
   ): Promise<number | undefined> {
     const txn = fenced({ compare: [condition], success: [write], failure: [] }, this.#ownership)
-    const response = await this.#caller.call(TXN, txn, deadline.call)
+    const response = await this.#rpc.call(TXN, txn, timeout.call)
     mustHaveHeld(response, this.#ownership)
     return response.succeeded ? (response.header?.revision ?? 0) : undefined
   }
 
   /** Concurrent calls all grant the same ID, so that none depends on the timeout of another. */
-  async #leaseFor(ttlSeconds: number, deadline: Deadline): Promise<bigint> {
+  async #leaseFor(ttlSeconds: number, timeout: CallTimeout): Promise<bigint> {
     const lease = this.#sharedLease(ttlSeconds)
     if (lease.isGranted) return lease.id
     const TTL = BigInt(Math.min(ttlSeconds + SHARED_SECONDS, TTL_SECONDS_MAX))
     try {
-      await this.#caller.call(LEASE_GRANT, { ID: lease.id, TTL }, deadline.call)
+      await this.#rpc.call(LEASE_GRANT, { ID: lease.id, TTL }, timeout.call)
     } catch (error) {
       if (!(error instanceof RaftbaseError) || error.message !== 'lease already exists') throw error
     }
@@ -155,8 +155,8 @@ export class LeaseFallback {
   }
 
   #sharedLease(ttlSeconds: number): SharedLease {
-    const leases = this.#caller.sharedLeases
-    const nowMs = this.#caller.clock.monotonicMs()
+    const leases = this.#rpc.sharedLeases
+    const nowMs = this.#rpc.clock.monotonicMs()
     for (const [seconds, { untilMs }] of leases) {
       if (untilMs > nowMs) break
       leases.delete(seconds)
@@ -169,13 +169,13 @@ export class LeaseFallback {
 
   /** Returns a positive 63-bit number from the client's ID source, which a simulation controls. */
   #random(): bigint {
-    const bits = createHash('sha256').update(this.#caller.newId()).digest().readBigUInt64BE()
+    const bits = createHash('sha256').update(this.#rpc.newId()).digest().readBigUInt64BE()
     return (bits >> 1n) | (1n << 62n)
   }
 
   #expiryIn(seconds: number): Expiry {
     const remainingMs = 1000 * seconds
-    return { expiresAt: new Date(this.#caller.clock.wallMs() + remainingMs), remainingMs }
+    return { expiresAt: new Date(this.#rpc.clock.wallMs() + remainingMs), remainingMs }
   }
 }
 

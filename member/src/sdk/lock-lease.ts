@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import { isTransient } from '../client/failures.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../client/methods.ts'
 import { checkpointedLeaseId } from '../wire/lease-id.ts'
@@ -31,7 +31,7 @@ const RENEWAL = { ...LEASE_KEEP_ALIVE, isSentOnce: true, isRead: true } as const
 const GRANT = { ...LEASE_GRANT, isSentOnce: true } as const
 
 export class Lease {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #stopGrant = new AbortController()
   readonly #stopRenewal = new AbortController()
   #id: bigint | undefined
@@ -50,8 +50,8 @@ export class Lease {
   /** This is set once the holder's work has finished. It never rejects. */
   confirmation: Promise<void> | undefined
 
-  constructor(caller: Caller, ttlSeconds: number) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, ttlSeconds: number) {
+    this.#rpc = rpc
     this.granted = this.#grant(ttlSeconds)
   }
 
@@ -91,7 +91,7 @@ export class Lease {
   async surrender(): Promise<void> {
     if (this.confirmation !== undefined) {
       const done = new AbortController()
-      await Promise.race([this.confirmation, this.#caller.pause(CONFIRMATION_MS, done.signal)])
+      await Promise.race([this.confirmation, this.#rpc.pause(CONFIRMATION_MS, done.signal)])
       done.abort()
     }
     this.lose({ reason: 'released' })
@@ -105,7 +105,7 @@ export class Lease {
   }
 
   get #ageMs(): number {
-    return this.#caller.clock.monotonicMs() - this.#renewedMs
+    return this.#rpc.clock.monotonicMs() - this.#renewedMs
   }
 
   /** The last millisecond does not count, because it is too short for a timer. */
@@ -114,19 +114,17 @@ export class Lease {
   }
 
   async #grant(ttlSeconds: number): Promise<bigint> {
-    this.#renewedMs = this.#caller.clock.monotonicMs()
-    const random = createHash('sha256').update(this.#caller.newId()).digest('hex')
+    this.#renewedMs = this.#rpc.clock.monotonicMs()
+    const random = createHash('sha256').update(this.#rpc.newId()).digest('hex')
     const request = { ID: checkpointedLeaseId(random), TTL: BigInt(ttlSeconds) }
     const { signal } = this.#stopGrant
-    const { ID, TTL } = await this.#caller
-      .call(GRANT, request, { signal })
-      .catch((error: unknown) => {
-        if (!(error instanceof Error) || error.message !== 'lease already exists') throw error
-        // The lease may be another program's. This code makes the caller start over.
-        throw new RaftbaseError('OUTCOME_UNKNOWN', 'the ID of a new lease is in use', {
-          cause: error,
-        })
+    const { ID, TTL } = await this.#rpc.call(GRANT, request, { signal }).catch((error: unknown) => {
+      if (!(error instanceof Error) || error.message !== 'lease already exists') throw error
+      // The lease may be another program's. This code makes the caller start over.
+      throw new RaftbaseError('OUTCOME_UNKNOWN', 'the ID of a new lease is in use', {
+        cause: error,
       })
+    })
     this.#id = ID
     this.#ttlMs = Number(TTL) * 1000
     void this.#keepAlive(ID)
@@ -137,26 +135,26 @@ export class Lease {
     this.#stopRenewal.abort()
     const tried = new AbortController()
     void this.#revokeUntilGone(tried).finally(() => tried.abort())
-    await this.#caller.pause(RELEASE_MS, tried.signal)
+    await this.#rpc.pause(RELEASE_MS, tried.signal)
     this.#stopGrant.abort()
   }
 
   /** Aborts `tried` after the first call. The retries end when the client closes. */
   async #revokeUntilGone(tried: AbortController): Promise<void> {
-    const caller = this.#caller
+    const rpc = this.#rpc
     // A grant in flight may still succeed. After one that failed, no key depends on the lease.
     const ID = this.#id ?? (await this.granted.catch(() => undefined))
     if (ID === undefined) return
-    const endMs = caller.clock.monotonicMs() + this.#ttlMs + RELEASE_OUTAGE_MS
-    while (!caller.isClosed && caller.clock.monotonicMs() < endMs) {
+    const endMs = rpc.clock.monotonicMs() + this.#ttlMs + RELEASE_OUTAGE_MS
+    while (!rpc.isClosed && rpc.clock.monotonicMs() < endMs) {
       try {
-        await caller.call(LEASE_REVOKE, { ID }, { timeoutMs: RELEASE_MS })
+        await rpc.call(LEASE_REVOKE, { ID }, { timeoutMs: RELEASE_MS })
         return
       } catch (error) {
-        if (hasCode(error, 'NOT_FOUND') || caller.isClosing) return
+        if (hasCode(error, 'NOT_FOUND') || rpc.isClosing) return
       }
       tried.abort()
-      await caller.pause(RELEASE_RETRY_MS)
+      await rpc.pause(RELEASE_RETRY_MS)
     }
   }
 
@@ -165,12 +163,12 @@ export class Lease {
     // A grant that waited through an outage may already count as expired.
     this.#isRenewing = this.#isExpired
     while (!signal.aborted) {
-      await longPause(this.#caller, this.#ttlMs / RENEWALS - this.#ageMs, signal)
+      await longPause(this.#rpc, this.#ttlMs / RENEWALS - this.#ageMs, signal)
       for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
         if (signal.aborted || this.checkLoss() !== undefined) return
         this.#isRenewing = true
         if (await this.#renew(id)) break
-        await longPause(this.#caller, Math.min(retryMs, this.#ttlMs - this.#ageMs), signal)
+        await longPause(this.#rpc, Math.min(retryMs, this.#ttlMs - this.#ageMs), signal)
       }
       this.#isRenewing = false
       this.#diskFailure = undefined
@@ -181,21 +179,21 @@ export class Lease {
 
   /** Makes one attempt, which ends with the TTL at the latest, even if the member hangs. */
   async #renew(ID: bigint): Promise<boolean> {
-    const sentMs = this.#caller.clock.monotonicMs()
+    const sentMs = this.#rpc.clock.monotonicMs()
     const timeoutMs = Math.min(this.#ttlMs - this.#ageMs, ATTEMPT_MS_MAX)
     const attempt = new AbortController()
     const { signal } = attempt
     abortWith(attempt, this.#stopRenewal.signal)
-    void this.#caller.pause(timeoutMs, signal).then(() => attempt.abort())
+    void this.#rpc.pause(timeoutMs, signal).then(() => attempt.abort())
     try {
-      const renewal = this.#caller.call(RENEWAL, { ID }, { timeoutMs, signal })
+      const renewal = this.#rpc.call(RENEWAL, { ID }, { timeoutMs, signal })
       const { TTL } = await unlessAborted(renewal, signal)
       if (TTL > 0n) this.#renewedMs = sentMs
       else this.lose({ reason: 'deleted' })
       return TTL > 0n
     } catch (cause) {
       if (isDiskFailure(cause)) this.#diskFailure = cause
-      if (!signal.aborted && (this.#caller.isClosed || !isTransient(cause))) {
+      if (!signal.aborted && (this.#rpc.isClosed || !isTransient(cause))) {
         this.lose({ reason: 'unconfirmed', cause })
       }
       return false

@@ -5,7 +5,7 @@
 
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { hasCode } from '../../../lib/errors.ts'
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import { RANGE, TXN } from '../client/methods.ts'
 import {
   newPutRequest,
@@ -38,7 +38,7 @@ export interface Ticket extends LockOwnership {
 }
 
 export class LockQueue {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #prefix: Uint8Array
   readonly #permits: number
   readonly #isSemaphore: boolean
@@ -46,11 +46,11 @@ export class LockQueue {
 
   /** Only a semaphore has `permits`. Requests are retried until `signal` aborts. */
   constructor(
-    caller: Caller,
+    rpc: RpcClient,
     { path, permits }: { readonly path: string; readonly permits?: number | undefined },
     signal: AbortSignal,
   ) {
-    this.#caller = caller
+    this.#rpc = rpc
     this.#prefix = keyBytes(`${path}/`)
     this.#permits = permits ?? 1
     this.#isSemaphore = permits !== undefined
@@ -71,7 +71,7 @@ export class LockQueue {
       success: [readOf({ ...this.#range, countOnly: true }), putOf(put)],
       failure: [readOf({ key })],
     })
-    const { succeeded, responses, header } = await this.#caller.call(QUEUE_TXN, request, this.#call)
+    const { succeeded, responses, header } = await this.#rpc.call(QUEUE_TXN, request, this.#call)
     const read = responses[0]?.response
     const range = read?.type === 'responseRange' ? read.value : undefined
     // The key exists if the response to an earlier attempt was lost.
@@ -105,7 +105,7 @@ export class LockQueue {
   async #admit(ticket: Ticket, revision: number): Promise<number | undefined> {
     if (!this.#isSemaphore) return revision
     const request = newTxnRequest({ compare: [heldBy(ticket)], success: [putOf(ticket.put)] })
-    const { succeeded, header } = await this.#caller.call(QUEUE_TXN, request, this.#call)
+    const { succeeded, header } = await this.#rpc.call(QUEUE_TXN, request, this.#call)
     return succeeded ? header?.revision : undefined
   }
 
@@ -128,7 +128,7 @@ export class LockQueue {
   async #waitFor(watched: WatchOptions, matches: (change: Change) => boolean): Promise<void> {
     const options = { ...watched, signal: this.#call.signal }
     try {
-      for await (const change of changesOf(this.#caller, new Keys(this.#caller), options)) {
+      for await (const change of changesOf(this.#rpc, new Keys(this.#rpc), options)) {
         if (matches(change)) return
       }
     } catch (error) {
@@ -151,7 +151,7 @@ export class LockQueue {
         keysOnly: true,
         limit,
       })
-      const { kvs, more, header } = await this.#caller.call(RANGE, request, this.#call)
+      const { kvs, more, header } = await this.#rpc.call(RANGE, request, this.#call)
       const contenders = kvs.filter(({ key }) => this.#isContender(key)).slice(0, count)
       if (contenders.length === count || !more) {
         return { contenders, revision: header?.revision ?? createdMax }

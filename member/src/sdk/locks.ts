@@ -3,7 +3,7 @@
 // it.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import { type Caller, closedError } from '../client/caller.ts'
+import { type RpcClient, closedError } from '../client/rpc-client.ts'
 import { isRetryable } from '../client/failures.ts'
 import { valueBytes } from './entry.ts'
 import { type Held, HeldLock } from './held-lock.ts'
@@ -11,7 +11,7 @@ import { Lease } from './lock-lease.ts'
 import { isDiskFailure, isLockLost, lossError } from './lock-loss.ts'
 import { isNested, type LockIdentity, runHolding, warnIfNested } from './lock-nesting.ts'
 import { LockQueue, type Ticket } from './lock-queue.ts'
-import { CALL_KINDS, isWhole, type Kinds } from './options.ts'
+import { CALL_VALIDATORS, isWhole, type Validators } from './options.ts'
 import { abortWith, longPause, unlessAborted } from './signals.ts'
 
 export const TTL_SECONDS = 10
@@ -33,7 +33,7 @@ export interface TenureOptions {
   readonly holder?: string | undefined
 }
 
-export const HOLD_KINDS: Kinds<TenureOptions> = {
+export const HOLD_VALIDATORS: Validators<TenureOptions> = {
   ttlSeconds: {
     accepted: `a whole number of seconds, at least 2 and at most ${TTL_SECONDS_MAX}`,
     isValid: (value) => isWhole(2)(value) && Number(value) <= TTL_SECONDS_MAX,
@@ -42,7 +42,7 @@ export const HOLD_KINDS: Kinds<TenureOptions> = {
     accepted: 'text without lone surrogates',
     isValid: (value) => typeof value === 'string' && value.isWellFormed(),
   },
-  signal: CALL_KINDS.signal,
+  signal: CALL_VALIDATORS.signal,
 }
 
 export interface LockOptions extends TenureOptions {
@@ -50,7 +50,10 @@ export interface LockOptions extends TenureOptions {
   readonly timeoutMs?: number | undefined
 }
 
-export const LOCK_KINDS: Kinds<LockOptions> = { ...HOLD_KINDS, timeoutMs: CALL_KINDS.timeoutMs }
+export const LOCK_VALIDATORS: Validators<LockOptions> = {
+  ...HOLD_VALIDATORS,
+  timeoutMs: CALL_VALIDATORS.timeoutMs,
+}
 
 export type Work<T> = (held: Held) => Promise<T> | T
 
@@ -97,15 +100,15 @@ interface Acquired {
 
 /** The locks and leaderships that one client holds or waits for. */
 export class LockManager {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #holder: string
   readonly #leases = new Set<Lease>()
   readonly #closing = new AbortController()
   readonly closed: AbortSignal = this.#closing.signal
   #isSuspended = false
 
-  constructor(caller: Caller, holder: string) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, holder: string) {
+    this.#rpc = rpc
     this.#holder = holder
   }
 
@@ -122,7 +125,7 @@ export class LockManager {
     const { path, subject } = claim
     const { lease, ticket, revision } = await this.#acquire(claim, options)
     const acquisition = { subject, lease, ownership: ticket, revision }
-    const lock = new HeldLock(this.#caller, acquisition, options.signal)
+    const lock = new HeldLock(this.#rpc, acquisition, options.signal)
     const result = await runHolding({ clusterId: ticket.clusterId, path }, () => work(lock)).then(
       (value) => ({ value }),
       (error: unknown) => ({ error }),
@@ -151,20 +154,20 @@ export class LockManager {
 
   /** Acts as `suspend`, but waiting and later calls reject with SHUTTING_DOWN. */
   close(): Promise<void> {
-    this.#caller.isClosing = true
+    this.#rpc.isClosing = true
     this.#closing.abort(closedError())
     return this.suspend()
   }
 
   /** Waits for the lock, also while there is no majority or a new cluster is incomplete. */
   async #acquire(claim: Claim, options: LockOptions): Promise<Acquired> {
-    const caller = this.#caller
+    const rpc = this.#rpc
     const waiting = new AbortController()
     const { signal } = waiting
     abortWith(waiting, options.signal)
     abortWith(waiting, this.closed)
     const wait: Wait = { claim, options, signal, queued: undefined, lastError: undefined }
-    const begunMs = caller.clock.monotonicMs()
+    const begunMs = rpc.clock.monotonicMs()
     void this.#abortAtTimeout(wait, waiting)
     try {
       for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS)) {
@@ -173,12 +176,12 @@ export class LockManager {
           if (!this.#isSuspended) return await this.#attempt(wait)
         } catch (error) {
           signal.throwIfAborted()
-          const mayBeBootstrapping = caller.clock.monotonicMs() - begunMs < BOOTSTRAP_WAIT_MS
-          const isFinal = caller.isClosed || !shouldKeepWaiting(error, mayBeBootstrapping)
+          const mayBeBootstrapping = rpc.clock.monotonicMs() - begunMs < BOOTSTRAP_WAIT_MS
+          const isFinal = rpc.isClosed || !shouldKeepWaiting(error, mayBeBootstrapping)
           if (isFinal && !this.#isSuspended) throw error
           wait.lastError = error
         }
-        await caller.pause(retryMs, signal)
+        await rpc.pause(retryMs, signal)
       }
     } finally {
       waiting.abort()
@@ -191,14 +194,14 @@ export class LockManager {
     const attempt = new AbortController()
     const { signal } = attempt
     abortWith(attempt, wait.signal)
-    const queue = new LockQueue(this.#caller, claim, signal)
+    const queue = new LockQueue(this.#rpc, claim, signal)
     let lease: Lease | undefined
     try {
       // A try that can only fail stays out of the queue, where it would make other tries fail.
       if (claim.isTry === true && (await queue.isFull())) throw new LockTaken()
       signal.throwIfAborted()
       if (this.#isSuspended) throw lossError(claim.subject, { reason: 'released' })
-      lease = new Lease(this.#caller, options.ttlSeconds ?? TTL_SECONDS)
+      lease = new Lease(this.#rpc, options.ttlSeconds ?? TTL_SECONDS)
       this.#leases.add(lease)
       lease.onLost = (loss) => attempt.abort(lossError(claim.subject, loss))
       const id = await unlessAborted(lease.granted, signal)
@@ -230,14 +233,14 @@ export class LockManager {
 
   async #reportNesting(identity: LockIdentity, claim: Claim, signal: AbortSignal): Promise<void> {
     if (!isNested(identity)) return
-    await this.#caller.pause(NESTED_WARNING_MS, signal)
+    await this.#rpc.pause(NESTED_WARNING_MS, signal)
     if (!signal.aborted) warnIfNested(identity, claim.subject)
   }
 
   async #abortAtTimeout(wait: Wait, waiting: AbortController): Promise<void> {
     const { timeoutMs = Infinity } = wait.options
     if (timeoutMs === Infinity) return
-    await longPause(this.#caller, timeoutMs, waiting.signal)
+    await longPause(this.#rpc, timeoutMs, waiting.signal)
     if (waiting.signal.aborted) return
     const { claim, queued, lastError } = wait
     const [reason, explanation] = this.#obstacle(queued, lastError)

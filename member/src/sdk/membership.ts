@@ -3,16 +3,13 @@
 // response never causes a change to be made twice or to another member.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import { type Caller, TIMEOUT_MS } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import type { CallOptions } from '../client/channel.ts'
 import { type Access, dial } from '../client/dial.ts'
-import { isRetryable, mayHaveHappened } from '../client/failures.ts'
 import { MEMBER_LIST, MEMBER_REMOVE, MOVE_LEADER, STATUS } from '../client/methods.ts'
 import { CODES } from '../net/grpc/status.ts'
+import type { CallTimeout } from './call-timeout.ts'
 
-const RETRY_MS = 200
-/** An attempt with less time would only replace the cluster's refusal by a timeout. */
-const ATTEMPT_MS_MIN = 500
 const MEMBER_ID = /^[0-9a-f]{16}$/
 
 export interface ClusterMember {
@@ -26,54 +23,9 @@ export interface ClusterMember {
   readonly clientUrls: readonly string[]
 }
 
-/** One time limit and one signal for an operation that takes several requests. */
-export class Deadline {
-  readonly #caller: Caller
-  readonly #endMs: number
-  readonly #signal: AbortSignal | undefined
-
-  constructor(caller: Caller, { timeoutMs = TIMEOUT_MS, signal }: CallOptions) {
-    this.#caller = caller
-    this.#endMs = caller.clock.monotonicMs() + timeoutMs
-    this.#signal = signal
-  }
-
-  get leftMs(): number {
-    return this.#endMs - this.#caller.clock.monotonicMs()
-  }
-
-  /** These are the options for the next request. */
-  get call(): CallOptions {
-    return { timeoutMs: Math.max(1, this.leftMs), signal: this.#signal }
-  }
-
-  /**
-   * Repeats an idempotent attempt after transient failures. MEMBERSHIP_UNSAFE is one of them,
-   * because members count as healthy only after they have been connected for five seconds.
-   */
-  async retry<T>(attempt: () => Promise<T>): Promise<T> {
-    let isInDoubt = false
-    for (;;) {
-      try {
-        return await attempt()
-      } catch (error) {
-        this.#signal?.throwIfAborted()
-        if (!(error instanceof RaftbaseError)) throw error
-        const isTransient = isRetryable(error, true) || error.code === 'MEMBERSHIP_UNSAFE'
-        if (!isTransient || this.#caller.isClosed || this.leftMs < RETRY_MS + ATTEMPT_MS_MIN) {
-          if (!isInDoubt) throw error
-          throw new RaftbaseError('OUTCOME_UNKNOWN', error.message, { cause: error })
-        }
-        isInDoubt ||= mayHaveHappened(error)
-      }
-      await this.#caller.pause(RETRY_MS, this.#signal)
-    }
-  }
-}
-
 /** This is a linearizable read. */
-export async function listMembers(caller: Caller, call: CallOptions): Promise<ClusterMember[]> {
-  const { members } = await caller.call(MEMBER_LIST, { linearizable: true }, call)
+export async function listMembers(rpc: RpcClient, call: CallOptions): Promise<ClusterMember[]> {
+  const { members } = await rpc.call(MEMBER_LIST, { linearizable: true }, call)
   return members.map(({ ID, name, isLearner, peerURLs, clientURLs }) => ({
     id: idText(ID),
     name,
@@ -101,13 +53,13 @@ function lastVoterError(id: string): RaftbaseError {
   return new RaftbaseError('MEMBERSHIP_UNSAFE', message, { details: { member: id } })
 }
 
-export async function removeById(caller: Caller, id: string, deadline: Deadline): Promise<void> {
-  const isLast = await deadline.retry(async () => {
+export async function removeById(rpc: RpcClient, id: string, timeout: CallTimeout): Promise<void> {
+  const isLast = await timeout.retry(async () => {
     try {
-      await caller.call(MEMBER_REMOVE, { ID: BigInt(`0x${id}`) }, deadline.call)
+      await rpc.call(MEMBER_REMOVE, { ID: BigInt(`0x${id}`) }, timeout.call)
     } catch (error) {
       // The others may have left meanwhile. etcd's refusal then blames members that never started.
-      if (isTooFewStarted(error) && isLastVoter(await listMembers(caller, deadline.call), id)) {
+      if (isTooFewStarted(error) && isLastVoter(await listMembers(rpc, timeout.call), id)) {
         return true
       }
       // An earlier attempt or another program has removed it.
@@ -125,14 +77,14 @@ function isTooFewStarted(error: unknown): boolean {
 
 /** Returns the new leader. Only the leader takes the request, so it may have to be dialled. */
 export async function moveLeader(
-  caller: Caller,
+  rpc: RpcClient,
   { to, access }: { readonly to: string | undefined; readonly access: () => Access },
-  deadline: Deadline,
+  timeout: CallTimeout,
 ): Promise<ClusterMember> {
   let firstLeaderId: string | undefined
-  return deadline.retry(async () => {
-    const members = await listMembers(caller, deadline.call)
-    const status = await caller.call(STATUS, {}, deadline.call)
+  return timeout.retry(async () => {
+    const members = await listMembers(rpc, timeout.call)
+    const status = await rpc.call(STATUS, {}, timeout.call)
     const leader = members.find(({ id }) => id === idText(status.leader))
     const isLocal = status.header?.memberId === status.leader
     if (leader === undefined || (!isLocal && leader.clientUrls.length === 0)) {
@@ -144,9 +96,9 @@ export async function moveLeader(
         ? members.filter(({ id, isLearner }) => id !== firstLeaderId && !isLearner)
         : [findMember(members, to)]
     if (targets.includes(leader)) return leader
-    const atLeader = isLocal ? caller : dial(leader.clientUrls, access())
+    const atLeader = isLocal ? rpc : dial(leader.clientUrls, access())
     try {
-      return await moveToFirst(atLeader, targets, deadline)
+      return await moveToFirst(atLeader, targets, timeout)
     } finally {
       if (!isLocal) atLeader.close()
     }
@@ -154,13 +106,13 @@ export async function moveLeader(
 }
 
 async function moveToFirst(
-  atLeader: Caller,
+  atLeader: RpcClient,
   targets: readonly ClusterMember[],
-  deadline: Deadline,
+  timeout: CallTimeout,
 ): Promise<ClusterMember> {
   for (const target of targets) {
     try {
-      await atLeader.call(MOVE_LEADER, { targetID: BigInt(`0x${target.id}`) }, deadline.call)
+      await atLeader.call(MOVE_LEADER, { targetID: BigInt(`0x${target.id}`) }, timeout.call)
       return target
     } catch (error) {
       const isTargetProblem = hasCode(error, 'NOT_READY') || hasCode(error, 'INVALID_ARGUMENT')

@@ -6,53 +6,53 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { editDistance, suggest } from '../../../lib/config/suggest.ts'
 
 /** The values that one option accepts, as a description and as a predicate. */
-export interface Kind {
+export interface Validator {
   readonly accepted: string
   readonly isValid: (value: unknown) => boolean
 }
 
-/** Requires a Kind for every option of a type, so that none can be forgotten. */
-export type Kinds<Options> = { readonly [Name in keyof Options]-?: Kind }
+/** Requires a Validator for every option of a type, so that none can be forgotten. */
+export type Validators<Options> = { readonly [Name in keyof Options]-?: Validator }
 
 const { isUint8Array } = types
 /** Shorter substrings are too unspecific to suggest a name. */
 const PART_LENGTH_MIN = 3
 
-export const FLAG: Kind = {
+export const FLAG: Validator = {
   accepted: 'true or false',
   isValid: (value) => typeof value === 'boolean',
 }
 
-export const FUNCTION: Kind = {
+export const FUNCTION: Validator = {
   accepted: 'a function',
   isValid: (value) => typeof value === 'function',
 }
 
-export const KEY: Kind = {
+export const KEY: Validator = {
   accepted: 'text or a Uint8Array',
   isValid: (value) => typeof value === 'string' || isUint8Array(value),
 }
 
-export const NAME: Kind = {
+export const NAME: Validator = {
   accepted: 'text that is not empty',
   isValid: (value) => typeof value === 'string' && value !== '',
 }
 
-export const REVISION: Kind = {
+export const REVISION: Validator = {
   accepted: 'a revision: a whole number, 0 or more',
   isValid: isWhole(0),
 }
 
-export const CALL_KINDS = {
+export const CALL_VALIDATORS = {
   timeoutMs: {
     accepted: 'a number of milliseconds above 0',
     isValid: (value) => typeof value === 'number' && value > 0,
   },
   signal: { accepted: 'an AbortSignal', isValid: isSignal },
-} as const satisfies Record<string, Kind>
+} as const satisfies Record<string, Validator>
 
 /** For an option that cannot be combined with `other`. */
-export function absentBeside(other: string): Kind {
+export function absentBeside(other: string): Validator {
   return { accepted: `nothing where ${other} is given`, isValid: (value) => value === undefined }
 }
 
@@ -71,10 +71,10 @@ function isSignal(value: unknown): boolean {
 export function checkOptions(
   call: string,
   options: unknown,
-  kinds: Readonly<Record<string, Kind>>,
+  validators: Readonly<Record<string, Validator>>,
 ): void {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    const names = Object.keys(kinds)
+    const names = Object.keys(validators)
     throw invalid(`${call} takes its options as an object: { ${names.join(', ')} }`, {
       field: 'options',
       accepted: names.join(', '),
@@ -82,9 +82,9 @@ export function checkOptions(
   }
   for (const name of Object.keys(options)) {
     const value = (options as Record<string, unknown>)[name]
-    const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined
-    if (kind === undefined) throw unknownOption(call, name, kinds)
-    if (value !== undefined) checkArgument(call, name, value, kind)
+    const validator = Object.hasOwn(validators, name) ? validators[name] : undefined
+    if (validator === undefined) throw unknownOption(call, name, validators)
+    if (value !== undefined) checkArgument(call, name, value, validator)
   }
 }
 
@@ -93,7 +93,7 @@ export function checkArgument(
   call: string,
   field: string,
   value: unknown,
-  { accepted, isValid }: Kind,
+  { accepted, isValid }: Validator,
 ): void {
   if (!isValid(value)) throw invalid(`${field} of ${call} takes ${accepted}`, { field, accepted })
 }
@@ -101,15 +101,15 @@ export function checkArgument(
 function unknownOption(
   call: string,
   field: string,
-  kinds: Readonly<Record<string, Kind>>,
+  validators: Readonly<Record<string, Validator>>,
 ): RaftbaseError {
-  const names = Object.keys(kinds)
+  const names = Object.keys(validators)
   const meant = nearest(field, names)
   if (meant === undefined) {
     const accepted = names.join(', ')
     return invalid(`${call} has no option ${field}: it takes ${accepted}`, { field, accepted })
   }
-  const { accepted } = kinds[meant]!
+  const { accepted } = validators[meant]!
   return invalid(
     `${call} has no option ${field}: did you mean ${meant}, which takes ${accepted}?`,
     {

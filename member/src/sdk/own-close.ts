@@ -2,33 +2,33 @@
 // nobody awaits cause no unhandled rejection.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import { isTransient } from '../client/failures.ts'
 
 /**
  * Returns a test for the error that a later `close` causes. A member's failure does not pass it.
  * Nor does an earlier `close`, because a program that starts its loop again would spin for ever.
  */
-export function ownCloseOf(caller: Caller): (error: unknown) => boolean {
-  const wasOpen = !caller.isClosed
-  return (error) => wasOpen && caller.isClosed && caller.failure === undefined && isTransient(error)
+export function ownCloseOf(rpc: RpcClient): (error: unknown) => boolean {
+  const wasOpen = !rpc.isClosed
+  return (error) => wasOpen && rpc.isClosed && rpc.failure === undefined && isTransient(error)
 }
 
 /**
  * Settles as `call` does, but a rejection that the program's own `close` or `leave` has caused
  * counts as handled. A call that begins after the close has finished is a mistake, and stays loud.
  */
-export function quietAtClose<T>(caller: Caller, call: () => Promise<T>): Promise<T> {
-  const wasOpen = !caller.isClosed
+export function quietAtClose<T>(rpc: RpcClient, call: () => Promise<T>): Promise<T> {
+  const wasOpen = !rpc.isClosed
   const result: Promise<T> = call().catch((error: unknown) => {
     // A program that awaits the call still gets the error.
-    if (wasOpen && followsFromClose(caller, error)) result.catch(() => undefined)
+    if (wasOpen && followsFromClose(rpc, error)) result.catch(() => undefined)
     throw error
   })
   return result
 }
 
-export function followsFromClose({ isClosing, failure }: Caller, error: unknown): boolean {
+export function followsFromClose({ isClosing, failure }: RpcClient, error: unknown): boolean {
   if (failure !== undefined || !(error instanceof RaftbaseError)) return false
   if (error.code === 'LOCK_LOST') return isClosing || error.details['reason'] === 'released'
   return isClosing && isTransient(error)

@@ -7,23 +7,23 @@
 
 import { parseCron, type Timetable } from '../../../lib/cron.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import { type Caller, closedError } from '../client/caller.ts'
+import { type RpcClient, closedError } from '../client/rpc-client.ts'
 import { isRetryable } from '../client/failures.ts'
 import { DEADLINES } from '../client/methods.ts'
 import { newDeadlinesRequest } from '../wire/keys.gen.ts'
 import { keyBytes } from './entry.ts'
 import {
-  CALL_KINDS,
+  CALL_VALIDATORS,
   checkArgument,
   checkOptions,
   FUNCTION,
-  type Kind,
-  type Kinds,
+  type Validator,
+  type Validators,
   NAME,
 } from './options.ts'
 import type { Held, HeldLock } from './held-lock.ts'
 import { isLockLost, mayFollowFromLoss } from './lock-loss.ts'
-import { HOLD_KINDS, type LockManager, type TenureOptions } from './locks.ts'
+import { HOLD_VALIDATORS, type LockManager, type TenureOptions } from './locks.ts'
 
 /** The leader wakes at least this often, because the wall clock may have been set meanwhile. */
 const SLEEP_MS_MAX = 10_000
@@ -75,45 +75,48 @@ interface TickRecord {
   readonly isPending: boolean
 }
 
-const SCHEDULE_KINDS: Kinds<ScheduleOptions> = {
+const SCHEDULE_VALIDATORS: Validators<ScheduleOptions> = {
   timeZone: { ...NAME, accepted: 'the name of a time zone, such as Europe/Berlin' },
   missed: oneOf('latest', 'all'),
-  maxDelayMs: CALL_KINDS.timeoutMs,
+  maxDelayMs: CALL_VALIDATORS.timeoutMs,
   interrupted: oneOf('skip', 'retry'),
   onError: FUNCTION,
-  ...HOLD_KINDS,
+  ...HOLD_VALIDATORS,
 }
 /** With a slash, the keys of one schedule could lie in the election of another. */
-const SCHEDULE_NAME: Kind = {
+const SCHEDULE_NAME: Validator = {
   accepted: 'text that is not empty and has no slash',
   isValid: (value) => typeof value === 'string' && /^[^/]+$/.test(value),
 }
-const CRON: Kind = { ...NAME, accepted: "a cron expression, such as '30 2 * * *' or '@hourly'" }
+const CRON: Validator = {
+  ...NAME,
+  accepted: "a cron expression, such as '30 2 * * *' or '@hourly'",
+}
 
 export class Schedule {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #definition: ScheduleDefinition
   readonly #timetable: Timetable
   readonly #key: string
   #reportedSkewAtMs: number | undefined
 
   /** Throws INVALID_ARGUMENT. */
-  constructor(caller: Caller, definition: ScheduleDefinition) {
+  constructor(rpc: RpcClient, definition: ScheduleDefinition) {
     const { name, cron, work, options } = definition
     checkArgument('schedule', 'name', name, SCHEDULE_NAME)
     checkArgument('schedule', 'cron', cron, CRON)
     checkArgument('schedule', 'work', work, FUNCTION)
-    checkOptions('schedule', options, SCHEDULE_KINDS)
-    this.#caller = caller
+    checkOptions('schedule', options, SCHEDULE_VALIDATORS)
+    this.#rpc = rpc
     this.#definition = definition
-    this.#timetable = timetableOf(cron, options.timeZone ?? 'UTC', caller.clock.wallMs())
+    this.#timetable = timetableOf(cron, options.timeZone ?? 'UTC', rpc.clock.wallMs())
     this.#key = `schedule/${name}/tick`
   }
 
   /** Resolves once the signal has aborted or the client has been closed, and the work has ended. */
   async run(locks: LockManager): Promise<void> {
     if (locks.closed.aborted) throw closedError()
-    const onEnd = this.#caller.timeObserver?.addSchedule(this.#definition.name)
+    const onEnd = this.#rpc.timeObserver?.addSchedule(this.#definition.name)
     try {
       await this.#campaign(locks)
     } finally {
@@ -134,7 +137,7 @@ export class Schedule {
       if (stopped.aborted || (loss !== undefined && mayFollowFromLoss(result.error))) continue
       if (!hasCode(result.error, 'NO_SPACE')) throw result.error
       options.onError?.(result.error, undefined)
-      await this.#caller.pause(NO_SPACE_RETRY_MS, stopped)
+      await this.#rpc.pause(NO_SPACE_RETRY_MS, stopped)
     }
   }
 
@@ -167,24 +170,24 @@ export class Schedule {
 
   /** Prefers the program's clock if it is right, so that the work does not find its tick early. */
   async #nowMs(signal: AbortSignal): Promise<number> {
-    const caller = this.#caller
+    const rpc = this.#rpc
     const request = newDeadlinesRequest({ key: keyBytes(this.#key) })
     try {
-      const { timeMs } = await caller.call(DEADLINES, request, { signal })
-      const ownMs = caller.clock.wallMs()
+      const { timeMs } = await rpc.call(DEADLINES, request, { signal })
+      const ownMs = rpc.clock.wallMs()
       return Math.abs(ownMs - timeMs) < TOLERANCE_MS ? ownMs : timeMs
     } catch (error) {
       // etcd and members before 0.4.0 do not tell their time.
       if (!hasCode(error, 'LEVEL_UNSUPPORTED')) throw error
-      return caller.clock.wallMs()
+      return rpc.clock.wallMs()
     }
   }
 
   #sleep(dueMs: number, delayMs: number, signal: AbortSignal): Promise<void> {
-    const caller = this.#caller
-    if (caller.timeObserver === undefined) return caller.pause(delayMs, signal)
-    const pause = (wake: AbortSignal) => caller.pause(delayMs, AbortSignal.any([signal, wake]))
-    return caller.timeObserver.sleep(this.#definition.name, dueMs, pause)
+    const rpc = this.#rpc
+    if (rpc.timeObserver === undefined) return rpc.pause(delayMs, signal)
+    const pause = (wake: AbortSignal) => rpc.pause(delayMs, AbortSignal.any([signal, wake]))
+    return rpc.timeObserver.sleep(this.#definition.name, dueMs, pause)
   }
 
   #next(last: TickRecord, nowMs: number): TickRecord {
@@ -249,7 +252,7 @@ export class Schedule {
       } catch (error) {
         if (!(error instanceof RaftbaseError && isRetryable(error, true))) throw error
       }
-      await this.#caller.pause(RETRY_MS, signal)
+      await this.#rpc.pause(RETRY_MS, signal)
     }
   }
 
@@ -259,7 +262,7 @@ export class Schedule {
     const message = `the schedule waits because its last tick, ${new Date(atMs).toISOString()}, is in the future: correct the clocks that are behind, or delete the key ${this.#key} if a clock was ahead`
     const details = { reason: 'clockSkew', aheadMs: atMs - nowMs }
     const { onError } = this.#definition.options
-    if (onError === undefined) this.#caller.warn(`${this.#key} ${atMs}`, message)
+    if (onError === undefined) this.#rpc.warn(`${this.#key} ${atMs}`, message)
     else onError(new RaftbaseError('NOT_READY', message, { details }), undefined)
   }
 }
@@ -290,7 +293,7 @@ function invalid(field: string, problem: string): RaftbaseError {
   return new RaftbaseError('INVALID_ARGUMENT', `${field} of schedule: ${problem}`, { details })
 }
 
-function oneOf(...words: readonly string[]): Kind {
+function oneOf(...words: readonly string[]): Validator {
   return {
     accepted: words.map((word) => `'${word}'`).join(' or '),
     isValid: (value) => words.some((word) => word === value),

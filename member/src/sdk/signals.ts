@@ -1,6 +1,6 @@
 // Helpers for cancellable waits. None of them leaves a listener on a long-lived signal.
 
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 
 /** Node.js fires a timer with a longer delay at once. */
 export const TIMER_MS_MAX = 2 ** 31 - 1
@@ -31,13 +31,13 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
   })
 }
 
-/** Acts as `caller.pause` for a delay of any length, and sets no timer if it is not positive. */
+/** Acts as `rpc.pause` for a delay of any length, and sets no timer if it is not positive. */
 export async function longPause(
-  caller: Caller,
+  rpc: RpcClient,
   delayMs: number,
   signal: AbortSignal,
 ): Promise<void> {
   for (let leftMs = delayMs; leftMs > 0 && !signal.aborted; leftMs -= TIMER_MS_MAX) {
-    await caller.pause(Math.min(leftMs, TIMER_MS_MAX), signal)
+    await rpc.pause(Math.min(leftMs, TIMER_MS_MAX), signal)
   }
 }

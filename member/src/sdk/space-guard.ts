@@ -2,9 +2,9 @@
 // guard refuses such writes once half of the quota is used, which leaves the rest to durable keys.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
-import type { Caller } from '../client/caller.ts'
+import type { RpcClient } from '../client/rpc-client.ts'
 import { STATUS } from '../client/methods.ts'
-import type { Deadline } from './membership.ts'
+import type { CallTimeout } from './call-timeout.ts'
 
 /** The guard reads the store's size at this interval, and adds its own writes in between. */
 const REFRESH_MS = 1000
@@ -12,16 +12,16 @@ const REFRESH_MS = 1000
 const WRITE_OVERHEAD_BYTES = 256
 
 export class SpaceGuard {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   #reading: { freeBytes: number; untilMs: number } | undefined
 
-  constructor(caller: Caller) {
-    this.#caller = caller
+  constructor(rpc: RpcClient) {
+    this.#rpc = rpc
   }
 
   /** Rejects with NO_SPACE unless a disposable write of this size may be sent. */
-  async admit(bytes: number, deadline: Deadline): Promise<void> {
-    const reading = await this.#read(deadline)
+  async admit(bytes: number, timeout: CallTimeout): Promise<void> {
+    const reading = await this.#read(timeout)
     const costBytes = WRITE_OVERHEAD_BYTES + bytes
     if (costBytes > reading.freeBytes) {
       const message =
@@ -31,13 +31,13 @@ export class SpaceGuard {
     reading.freeBytes -= costBytes
   }
 
-  async #read(deadline: Deadline): Promise<{ freeBytes: number }> {
-    const nowMs = this.#caller.clock.monotonicMs()
+  async #read(timeout: CallTimeout): Promise<{ freeBytes: number }> {
+    const nowMs = this.#rpc.clock.monotonicMs()
     const [known, untilMs] = [this.#reading, nowMs + REFRESH_MS]
     if (known !== undefined && nowMs < known.untilMs) return known
     // Concurrent writes use the old reading until the new one arrives.
     if (known !== undefined) known.untilMs = untilMs
-    const { dbSizeQuota, dbSizeInUse } = await this.#caller.call(STATUS, {}, deadline.call)
+    const { dbSizeQuota, dbSizeInUse } = await this.#rpc.call(STATUS, {}, timeout.call)
     // Concurrent first writes must all count against one reading.
     if (this.#reading !== undefined && this.#reading !== known) return this.#reading
     const freeBytes = dbSizeQuota > 0 ? dbSizeQuota / 2 - dbSizeInUse : Infinity

@@ -14,9 +14,9 @@ import { type Entry, type Key, keyBytes, type Missing, type Value, valueBytes } 
 import { unchanged } from './compares.ts'
 import type { Lifetime, Lifetimes } from './expiring-keys.ts'
 import { TTL } from './expiry.ts'
-import { absentBeside, checkArgument, checkOptions, FLAG, type Kind } from './options.ts'
+import { absentBeside, checkArgument, checkOptions, FLAG, type Validator } from './options.ts'
 
-const NO_OPTIONS: Kind = {
+const NO_OPTIONS: Validator = {
   accepted:
     'nothing: give timeoutMs and signal to kv.transaction, and compare revisions after a get',
   isValid: (value) => value === undefined,

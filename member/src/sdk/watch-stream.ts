@@ -4,7 +4,7 @@
 
 import type { TimerHandle } from '../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
-import { type Caller, closedError } from '../client/caller.ts'
+import { type RpcClient, closedError } from '../client/rpc-client.ts'
 import type { StreamingCall } from '../client/channel.ts'
 import { errorOf, isRetryable, isTransient } from '../client/failures.ts'
 import { RANGE } from '../client/methods.ts'
@@ -40,7 +40,7 @@ export interface StreamListener {
 }
 
 export class WatchStream {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #range: KeyRange
   readonly #listener: StreamListener
   /**
@@ -58,11 +58,11 @@ export class WatchStream {
   #connectsOnResume = false
 
   constructor(
-    caller: Caller,
+    rpc: RpcClient,
     { since, isSinceRead, ...range }: KeyRange & StreamStart,
     listener: StreamListener,
   ) {
-    this.#caller = caller
+    this.#rpc = rpc
     this.#range = range
     this.#since = since
     this.#storeRevision = isSinceRead ? (since ?? 0) : 0
@@ -89,7 +89,7 @@ export class WatchStream {
     if (this.#isClosed || !this.#isFlowing) return
     const { key, rangeEnd } = this.#range
     const startRevision = this.#since === undefined ? 0n : BigInt(this.#since + 1)
-    this.#call = this.#caller.watchCalls.add({
+    this.#call = this.#rpc.watchCalls.add({
       request: { key, rangeEnd, startRevision },
       receive: (response) => this.#receive(response),
       ended: (error) => this.#ended(error),
@@ -124,7 +124,7 @@ export class WatchStream {
       this.#interrupt(replaced('it has another ID'), false)
     } else if (revision < this.#storeRevision) {
       this.#disconnect()
-      this.#retry = this.#caller.watchRetries.soon.add((round) => void this.#checkRevision(round))
+      this.#retry = this.#rpc.watchRetries.soon.add((round) => void this.#checkRevision(round))
     } else {
       this.#storeRevision = revision
       // The watch delivers every change after this revision.
@@ -140,7 +140,7 @@ export class WatchStream {
   async #checkRevision(round: Round): Promise<void> {
     let revision: number
     try {
-      revision = await revisionIn(round, this.#caller, this.#range)
+      revision = await revisionIn(round, this.#rpc, this.#range)
     } catch (error) {
       // The next connection reports a closed client.
       this.#interrupt(error as RaftbaseError, isTransient(error))
@@ -152,7 +152,7 @@ export class WatchStream {
   }
 
   #ended(error: RaftbaseError): void {
-    const { isClosed, failure } = this.#caller
+    const { isClosed, failure } = this.#rpc
     if (isClosed) this.#interrupt(closedError(failure), false)
     else this.#interrupt(error, isRetryable(error, true))
   }
@@ -164,13 +164,13 @@ export class WatchStream {
       this.#listener.failed(error)
       return
     }
-    if (error.code === 'OVERLOADED') this.#caller.warn('watchRefused', REFUSED)
+    if (error.code === 'OVERLOADED') this.#rpc.warn('watchRefused', REFUSED)
     this.#retry = this.#queueAfter(error).add(() => this.#connect())
     this.#listener.interrupted(error)
   }
 
   #queueAfter({ code, details }: RaftbaseError): RetryQueue {
-    const { atOnce, soon, refused } = this.#caller.watchRetries
+    const { atOnce, soon, refused } = this.#rpc.watchRetries
     if (code === 'OVERLOADED') return refused
     // Another member has already responded if this one was left for its silence.
     return details['reason'] === 'memberSilent' || !this.#isFlowing ? atOnce : soon
@@ -178,15 +178,15 @@ export class WatchStream {
 }
 
 /** Returns the store's revision, which the watches of one round read together. */
-export async function revisionIn(round: Round, caller: Caller, { key }: KeyRange): Promise<number> {
+export async function revisionIn(round: Round, rpc: RpcClient, { key }: KeyRange): Promise<number> {
   const read = async (): Promise<number> =>
-    (await caller.call(RANGE, newRangeRequest({ key, countOnly: true }))).header?.revision ?? 0
+    (await rpc.call(RANGE, newRangeRequest({ key, countOnly: true }))).header?.revision ?? 0
   try {
     return await (round.revision ??= read())
   } catch (error) {
     if (isTransient(error) && (error as RaftbaseError).details['reason'] !== 'overdue') throw error
     // The refusal may concern only the key of another watch.
-    return caller.watchReads.run(read)
+    return rpc.watchReads.run(read)
   }
 }
 

@@ -11,7 +11,7 @@ import { unchanged } from './compares.ts'
 import { type Key, keyBytes, type Value, valueBytes } from './entry.ts'
 import type { Lifetime, Lifetimes } from './expiring-keys.ts'
 import { TTL } from './expiry.ts'
-import { checkArgument, checkOptions, KEY, type Kind, NAME, REVISION } from './options.ts'
+import { checkArgument, checkOptions, KEY, type Validator, NAME, REVISION } from './options.ts'
 
 /** One part of `kv.write`. A check writes nothing. An `ifRevision` of 0 requires a missing key. */
 export type KeyWrite =
@@ -31,7 +31,7 @@ const PUT_FIELDS = {
   ttlSeconds: TTL,
   value: { accepted: 'a value', isValid: () => true },
 }
-const WRITES: Kind = {
+const WRITES: Validator = {
   accepted: "an array of objects whose type is 'put', 'delete' or 'check'",
   isValid: (value) =>
     Array.isArray(value) &&

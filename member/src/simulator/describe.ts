@@ -2,7 +2,8 @@
 
 import type { MemberId } from '../wire/raft-types.ts'
 import { describeMessage } from '../store/raft/describe.ts'
-import { decodeNodeMessage, decodePeerMessage } from '../wire/raft-codec.ts'
+import { decodeNodeMessage } from '../store/transport/node-codec.ts'
+import { decodePeerMessage } from '../wire/raft-codec.ts'
 
 /** One encoded message on the network. */
 export interface Packet {

@@ -1,8 +1,8 @@
 // Runs programs against a simulated cluster through the production client, while members crash,
 // stop and are partitioned, and messages are lost and delayed. One seed determines the whole run.
 
-import type { ClientDependencies } from '../client/caller.ts'
-import { Caller } from '../client/caller.ts'
+import type { ClientDependencies } from '../client/rpc-client.ts'
+import { RpcClient } from '../client/rpc-client.ts'
 import type { Channel } from '../client/channel.ts'
 import { allCheckers } from './checkers/all.ts'
 import { SimCluster } from './cluster.ts'
@@ -83,11 +83,11 @@ export class Programs {
   /**
    * Creates a client that tries member `first` first. With `isInside`, it uses only that member.
    */
-  callerOf(first: number, isInside = false): Caller {
-    return this.callerOver(this.channelOf(first, isInside))
+  rpcClientOf(first: number, isInside = false): RpcClient {
+    return this.rpcClientOver(this.channelOf(first, isInside))
   }
 
-  callerOver(channel: Channel): Caller {
+  rpcClientOver(channel: Channel): RpcClient {
     const { world } = this.cluster
     const clock = { monotonicMs: () => world.nowMs, wallMs: () => world.nowMs }
     const after = (delayMs: number, callback: () => void): { cancel(): void } => {
@@ -101,7 +101,7 @@ export class Programs {
       },
     }
     const newId = (): string => String(++this.#ids).padStart(16, '0')
-    return new Caller(channel, { clock, timers, newId })
+    return new RpcClient(channel, { clock, timers, newId })
   }
 
   /** Creates a bare channel, for callers that build their own client. */

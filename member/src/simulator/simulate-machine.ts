@@ -161,7 +161,7 @@ class Simulation<State, Command, Result> {
     use: (machine: Opened<State, Command>) => Promise<T>,
   ): Promise<T> {
     for (;;) {
-      const caller = this.#programs.callerOf(first)
+      const caller = this.#programs.rpcClientOf(first)
       const definition = this.#journal.definitionFor(this.#deployed)
       const isExpected = (error: unknown): boolean =>
         hasCode(error, 'LEVEL_UNSUPPORTED')

@@ -33,7 +33,6 @@ export {
   writeEntry,
   writeSnapshotMeta,
 } from './log-codec.ts'
-export { decodeNodeMessage, encodeNodeMessage } from '../store/transport/node-codec.ts'
 
 /** Tags of the members of PeerMessage.body: field number << 3 | 2. */
 const BODY_TAGS = {

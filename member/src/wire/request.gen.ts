@@ -64,7 +64,7 @@ export interface Request {
     | { readonly type: 'batch'; readonly value: Batch }
     | undefined
   /** Left out until the cluster has had a user or a role. */
-  readonly caller: Caller | undefined
+  readonly caller: Principal | undefined
   /**
    * The cluster time in ms since 1970, which the leader appends. A request without it has the time
    * of the one before. It is ignored below level 2.
@@ -230,7 +230,7 @@ export function writeRequest(w: Writer, m: Request): void {
   if (m.caller !== undefined) {
     w.uint32(138)
     const mark = w.begin()
-    writeCaller(w, m.caller)
+    writePrincipal(w, m.caller)
     w.end(mark)
   }
   if (m.timeMs !== 0) {
@@ -251,7 +251,7 @@ export function readRequest(r: Reader): Request {
   let quotaBytes = 0
   let level = 0
   let op: Request['op']
-  let caller: Caller | undefined
+  let caller: Principal | undefined
   let timeMs = 0
   const expiries: PutExpiry[] = []
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
@@ -372,7 +372,7 @@ export function readRequest(r: Reader): Request {
       }
       case 138: {
         const outerEnd = r.enter()
-        caller = readCaller(r)
+        caller = readPrincipal(r)
         r.leave(outerEnd)
         break
       }
@@ -1303,7 +1303,7 @@ export function decodePeerUrls(bytes: Uint8Array): PeerUrls {
 }
 
 /** The identity behind a request, which is authorized by that user's permissions when it is applied. */
-export interface Caller {
+export interface Principal {
   readonly user: string
   /** The auth revision at which the password was checked; 0 for a certificate. */
   readonly revision: number
@@ -1313,8 +1313,8 @@ export interface Caller {
   readonly isOwn: boolean
 }
 
-/** A Caller with every field that `fields` does not name at its default. */
-export function newCaller(fields: Partial<Caller> = {}): Caller {
+/** A Principal with every field that `fields` does not name at its default. */
+export function newPrincipal(fields: Partial<Principal> = {}): Principal {
   return {
     user: fields.user ?? '',
     revision: fields.revision ?? 0,
@@ -1323,7 +1323,7 @@ export function newCaller(fields: Partial<Caller> = {}): Caller {
   }
 }
 
-export function writeCaller(w: Writer, m: Caller): void {
+export function writePrincipal(w: Writer, m: Principal): void {
   if (m.user !== '') {
     w.byte(10)
     w.string(m.user)
@@ -1342,7 +1342,7 @@ export function writeCaller(w: Writer, m: Caller): void {
   }
 }
 
-export function readCaller(r: Reader): Caller {
+export function readPrincipal(r: Reader): Principal {
   let user = ''
   let revision = 0
   let isPinned = false
@@ -1368,14 +1368,14 @@ export function readCaller(r: Reader): Caller {
   return { user, revision, isPinned, isOwn }
 }
 
-export function encodeCaller(m: Caller): Uint8Array {
+export function encodePrincipal(m: Principal): Uint8Array {
   const w = new Writer()
-  writeCaller(w, m)
+  writePrincipal(w, m)
   return w.finish()
 }
 
-export function decodeCaller(bytes: Uint8Array): Caller {
-  return readCaller(new Reader(bytes))
+export function decodePrincipal(bytes: Uint8Array): Principal {
+  return readPrincipal(new Reader(bytes))
 }
 
 /** A change of users or roles. Each action reads the fields that it needs. */

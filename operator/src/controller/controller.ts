@@ -7,7 +7,7 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { type Prng, randomId } from '../../../lib/prng.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
-import { Deadline } from '../deadline.ts'
+import { CallTimeout } from '../call-timeout.ts'
 import { isKubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import { fraction } from './backoff.ts'
@@ -212,17 +212,17 @@ export class Controller {
     const [namespace = '', name = ''] = key.split('/')
     const reconcileId = randomId()
     this.#running.set(key, startMs)
-    const deadline = new Deadline({ timers, timeoutMs: reconcileMsMax, signal })
+    const timeout = new CallTimeout({ timers, timeoutMs: reconcileMsMax, signal })
     let result: ReconcileResult | { readonly kind: 'error'; readonly cause: unknown }
     try {
       result = await reconciler.reconcile(
         { namespace, name },
-        { signal: deadline.signal, reconcileId },
+        { signal: timeout.signal, reconcileId },
       )
     } catch (cause) {
       result = { kind: 'error', cause }
     } finally {
-      deadline.cancel()
+      timeout.cancel()
       this.#running.delete(key)
     }
     observer.reconciled(result.kind, clock.monotonicMs() - startMs)

@@ -9,7 +9,7 @@ import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import type { KubeObject, ResourceType } from '../api/kube-object.ts'
 import { NAMESPACES } from '../api/resource-types.ts'
-import { Deadline, pause } from '../deadline.ts'
+import { CallTimeout, pause } from '../call-timeout.ts'
 import { isKubeError, KubeError } from '../kube/errors.ts'
 import type { KubeApi, WatchEvent } from '../kube/kube-api.ts'
 import { DecorrelatedBackoff } from './backoff.ts'
@@ -209,7 +209,7 @@ export class Informer {
     const timeoutSeconds = Math.max(1, Math.min(randomSeconds, untilRelistSeconds))
     // The server is asked to end the watch. If it does not, this deadline does.
     const timeoutMs = timeoutSeconds * MS + WATCH_GRACE_MS
-    const deadline = new Deadline({ timers, timeoutMs, signal })
+    const timeout = new CallTimeout({ timers, timeoutMs, signal })
     try {
       const events = api.watch(type, {
         namespace,
@@ -217,17 +217,17 @@ export class Informer {
         resourceVersion: this.#position ?? '',
         timeoutSeconds,
         inactivityMs,
-        signal: deadline.signal,
+        signal: timeout.signal,
       })
       for await (const event of events) {
         if (signal.aborted) return
         this.#take(event)
       }
     } catch (error) {
-      if (!deadline.hasPassed) throw error
+      if (!timeout.hasPassed) throw error
       throw new KubeError('timeout', 'watch was not closed within its timeout', { cause: error })
     } finally {
-      deadline.cancel()
+      timeout.cancel()
     }
   }
 

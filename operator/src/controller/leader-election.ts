@@ -9,7 +9,7 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { LEASES } from '../api/resource-types.ts'
-import { Deadline, pause } from '../deadline.ts'
+import { CallTimeout, pause } from '../call-timeout.ts'
 import { isKubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import { microTime } from '../kube/micro-time.ts'
@@ -145,8 +145,8 @@ export class LeaderElection {
     this.#roundAtMs = undefined
     if (!isHeld || observed === undefined) return
     const { api, timers, log } = this.#options
-    const deadline = new Deadline({ timers, timeoutMs: RELEASE_MS_MAX })
-    const request = { signal: deadline.signal, priority: 'lease' } as const
+    const timeout = new CallTimeout({ timers, timeoutMs: RELEASE_MS_MAX })
+    const request = { signal: timeout.signal, priority: 'lease' } as const
     const give = async ({ record, object }: typeof observed): Promise<void> => {
       const free = { ...record, holder: '', durationSeconds: 1 }
       await api.replace(LEASES, this.#lease(free, object), request)
@@ -166,7 +166,7 @@ export class LeaderElection {
     } catch (err) {
       log.warn({ err }, 'leadership could not be released and will expire')
     } finally {
-      deadline.cancel()
+      timeout.cancel()
     }
   }
 

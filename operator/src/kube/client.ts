@@ -5,7 +5,7 @@
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
-import { Deadline } from '../deadline.ts'
+import { CallTimeout } from '../call-timeout.ts'
 import { failureOf, readListPage, readObject } from './response.ts'
 import type { ClusterAccess } from './cluster-access.ts'
 import { isKubeError, KubeError } from './errors.ts'
@@ -108,7 +108,7 @@ export class KubeClient implements KubeApi {
     const ending = new AbortController()
     const onAbort = () => ending.abort()
     options.signal.addEventListener('abort', onAbort, { once: true })
-    const starting = new Deadline({ timers, timeoutMs: WATCH_START_MS, signal: options.signal })
+    const starting = new CallTimeout({ timers, timeoutMs: WATCH_START_MS, signal: options.signal })
     starting.signal.addEventListener('abort', onAbort, { once: true })
     try {
       if (options.signal.aborted)
@@ -243,13 +243,13 @@ export class KubeClient implements KubeApi {
   /** Returns the body of a successful response within the deadline, or throws. */
   async #request(exchange: Exchange, options: RequestOptions): Promise<string> {
     const { signal, timeoutMs = TIMEOUT_MS_DEFAULT } = options
-    const deadline = new Deadline({ timers: this.#options.timers, timeoutMs, signal })
+    const timeout = new CallTimeout({ timers: this.#options.timers, timeoutMs, signal })
     try {
-      return await readBody(await this.#open(exchange, { ...options, signal: deadline.signal }))
+      return await readBody(await this.#open(exchange, { ...options, signal: timeout.signal }))
     } catch (error) {
-      throw whyEnded(error, signal, deadline)
+      throw whyEnded(error, signal, timeout)
     } finally {
-      deadline.cancel()
+      timeout.cancel()
     }
   }
 
@@ -345,11 +345,11 @@ function isClosedConnection(error: unknown): boolean {
 }
 
 /** Attributes a failure to the caller's abort, the deadline, or the original error. */
-function whyEnded(error: unknown, signal: AbortSignal | undefined, deadline: Deadline): unknown {
+function whyEnded(error: unknown, signal: AbortSignal | undefined, timeout: CallTimeout): unknown {
   if (signal?.aborted === true)
     return new KubeError('aborted', 'request was aborted', { cause: error })
   const isConsequence = isKubeError(error, 'aborted', 'unavailable')
-  if (deadline.hasPassed && isConsequence) {
+  if (timeout.hasPassed && isConsequence) {
     return new KubeError('timeout', 'no answer in time', { cause: error })
   }
   return error

@@ -9,7 +9,7 @@ import type { Reply } from '../../../member/src/client/channel.ts'
 import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
 import { CODES } from '../../../member/src/net/grpc/status.ts'
 import * as wire from '../../../member/src/wire/auth.gen.ts'
-import { Deadline } from '../deadline.ts'
+import { CallTimeout } from '../call-timeout.ts'
 import { RESPONSE_BYTES_MAX, noResponseOf } from './connections.ts'
 import type { AuthResponse, AuthCaller, AuthRefusal, AuthRequest } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'
@@ -69,21 +69,21 @@ export class AuthClient implements AuthCaller {
     const [method, message] = callOf(request)
     signal.throwIfAborted()
     if (!READS.has(request.type)) mustLead()
-    const deadline = new Deadline({ timers, timeoutMs, signal })
+    const timeout = new CallTimeout({ timers, timeoutMs, signal })
     let channel: Http2Channel | undefined
     // Closing the channel ends the call, and leaves no connection to a member that hangs.
-    deadline.signal.addEventListener('abort', () => channel?.close())
+    timeout.signal.addEventListener('abort', () => channel?.close())
     try {
       channel = this.#channelTo(new URL(baseUrl))
       const reply = await channel.call(`/etcdserverpb.Auth/${method}`, message, { token })
       signal.throwIfAborted()
-      if (deadline.hasPassed) return { kind: 'unknown', detail: 'no answer in time' }
+      if (timeout.hasPassed) return { kind: 'unknown', detail: 'no answer in time' }
       return responseOf(request, reply)
     } catch (error) {
       if (signal.aborted) throw error
       return { kind: 'unknown', detail: noResponseOf(error).detail }
     } finally {
-      deadline.cancel()
+      timeout.cancel()
       channel?.close()
     }
   }

@@ -8,7 +8,7 @@ import { StateMachineRestorer } from '../../../member/src/store/apply/state-rest
 import {
   AUTH_BYTES_MAX,
   type AuthChange,
-  type Caller,
+  type Principal,
 } from '../../../member/src/store/auth/auth-store.ts'
 import { OWN_WORK } from '../../../member/src/store/node/auth-node.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
@@ -21,9 +21,9 @@ const CLUSTER = { members: [MEMBER], confState: { voters: [ID], ...NO_OTHERS } }
 const PUT = { type: 'put', key: Buffer.from('k'), value: Buffer.from('v') } as const
 const PERMISSION = { type: 'write', key: PUT.key, rangeEnd: new Uint8Array(0) } as const
 const PASSWORD = { passwordHash: Buffer.from('hash'), hasNoPassword: false }
-const ROOT: Caller = { user: 'root', revision: 0 }
+const ROOT: Principal = { user: 'root', revision: 0 }
 
-function apply(machine: StateMachine, request: RequestBody, caller?: Caller): string {
+function apply(machine: StateMachine, request: RequestBody, caller?: Principal): string {
   const data = encodeRequest({ origin: ID, sequence: 1, caller, request })
   const { outcome } = machine.applyNormal(machine.appliedIndex + 1, 1, data)!
   // The state machine must keep no reference to the bytes of an entry.
@@ -36,7 +36,7 @@ function change(machine: StateMachine, one: AuthChange): string {
 }
 
 /** Returns a state with a user `app`, who may put the key and has just logged in. */
-function enabled(): { readonly machine: StateMachine; readonly app: Caller } {
+function enabled(): { readonly machine: StateMachine; readonly app: Principal } {
   const machine = new StateMachine(CLUSTER)
   apply(machine, { type: 'finalize', level: 1, epoch: undefined })
   for (const name of ['root', 'app']) {
@@ -141,7 +141,7 @@ test('users and roles have a size limit, and deleting them frees space', () => {
 test('a lease needs permission for each of its keys, but not for keys between them or detached keys', () => {
   const { machine, app } = enabled()
   const lease = '0000000000000007'
-  const put = (key: string, caller: Caller, on = lease): string =>
+  const put = (key: string, caller: Principal, on = lease): string =>
     apply(machine, { ...PUT, key: Buffer.from(key), lease: on }, caller)
   const permission = { ...PERMISSION, key: Buffer.from('z') }
   change(machine, { action: 'grantPermission', role: 'app', permission })

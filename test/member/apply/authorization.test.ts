@@ -15,7 +15,7 @@ import {
   refusalOfNeed,
   StateMachine,
 } from '../../../member/src/store/apply/state-machine.ts'
-import type { AuthChange, Caller } from '../../../member/src/store/auth/auth-store.ts'
+import type { AuthChange, Principal } from '../../../member/src/store/auth/auth-store.ts'
 import type { TxnOp, TxnRequest } from '../../../member/src/store/mvcc/store.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
@@ -23,8 +23,8 @@ const ID = '0000000000000001' as MemberId
 const URLS = { peerUrls: [], clientUrls: [], apiUrls: [] }
 const MEMBER = { id: ID, name: 'n1', version: '0.2.0', level: 1, ...URLS }
 const NO_OTHERS = { votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
-const ROOT: Caller = { user: 'root', revision: 0 }
-const APP: Caller = { user: 'app', revision: 0 }
+const ROOT: Principal = { user: 'root', revision: 0 }
+const APP: Principal = { user: 'app', revision: 0 }
 const PASSWORD = { passwordHash: Uint8Array.of(1, 2), hasNoPassword: false }
 /**
  * Each key prefix is named after the permission that `app` has on it. Each has a lease with one
@@ -155,7 +155,7 @@ test('a read needs permission for all that it names, and a pinned login is outda
   expect(refusalOfNeed(machine, pinned, keys)).toBeUndefined()
   apply(machine, { type: 'auth', change: { action: 'addRole', role: 'other' } })
   const stranger = { user: 'stranger', revision: 0 }
-  const cases: [Caller, Need, string?][] = [
+  const cases: [Principal, Need, string?][] = [
     [APP, keys],
     [APP, { type: 'read', ...span('write') }, 'permissionDenied'],
     [APP, { type: 'write', ...span('read') }, 'permissionDenied'],

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { encodeRequest, type RequestBody } from '../../../member/src/store/apply/request.ts'
 import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
 import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
-import type { AuthChange, Caller } from '../../../member/src/store/auth/auth-store.ts'
+import type { AuthChange, Principal } from '../../../member/src/store/auth/auth-store.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId
@@ -18,10 +18,10 @@ const PUT = { type: 'put', key: Buffer.from('k'), value: Buffer.from('v') } as c
 const OTHER_PUT = { ...PUT, key: Buffer.from('other') }
 const PERMISSION = { type: 'write', key: PUT.key, rangeEnd: new Uint8Array(0) } as const
 const PASSWORD = { passwordHash: Buffer.from('hash'), hasNoPassword: false }
-const ROOT: Caller = { user: 'root', revision: 0 }
+const ROOT: Principal = { user: 'root', revision: 0 }
 
 /** A request, its expected outcome, and its caller if that is not root. */
-type Step = readonly [RequestBody, string, Caller?]
+type Step = readonly [RequestBody, string, Principal?]
 
 function auth(change: AuthChange): Step {
   return [{ type: 'auth', change }, 'auth']
@@ -32,7 +32,7 @@ function alarm(action: 'raise' | 'end', name: 'NOSPACE' | 'CORRUPT'): Step {
 }
 
 /** Returns the user `app`, logged in at this auth revision. */
-function app(revision: number): Caller {
+function app(revision: number): Principal {
   return { user: 'app', revision }
 }
 

@@ -6,7 +6,7 @@ import { RevisionBlock } from '../../../member/src/store/apply/revision-block.ts
 import { RevisionTable } from '../../../member/src/store/apply/revision-table.ts'
 import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
 import { StateMachineRestorer } from '../../../member/src/store/apply/state-restorer.ts'
-import type { Caller } from '../../../member/src/store/auth/auth-store.ts'
+import type { Principal } from '../../../member/src/store/auth/auth-store.ts'
 import { OWN_WORK } from '../../../member/src/store/node/auth-node.ts'
 import { hashState } from '../../../member/src/store/node/state-check/state-hash.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
@@ -20,7 +20,7 @@ const PUT = { type: 'put', key: Buffer.from('k'), value: Buffer.from('v') } as c
 const FINALIZE = { type: 'finalize', level: 2, epoch: undefined } as const
 const encoder = new RequestEncoder()
 
-function apply(machine: StateMachine, request: RequestBody, timeMs = 0, caller?: Caller): void {
+function apply(machine: StateMachine, request: RequestBody, timeMs = 0, caller?: Principal): void {
   const data = encoder.encode({ origin: id, sequence: 1, request, caller })
   machine.applyNormal(machine.appliedIndex + 1, 1, timeMs > 0 ? encoder.stamp(data, timeMs) : data)
 }

@@ -7,7 +7,7 @@ import {
   AUTH_BYTES_MAX,
   type AuthChange,
   AuthStore,
-  type Caller,
+  type Principal,
   PERMISSION_TYPES,
 } from '../../../member/src/store/auth/auth-store.ts'
 
@@ -31,7 +31,7 @@ class Model {
   /** The type of permission on each range. */
   readonly roles = new Map<string, Map<string, string>>()
   /** The logins that are still valid. */
-  logins: Caller[] = []
+  logins: Principal[] = []
 
   apply(change: AuthChange): string | undefined {
     if (change.action === 'enable') {
@@ -187,7 +187,7 @@ test.each([1, 2, 3])(
     const prng = new SeededPrng(seed)
     const model = new Model()
     let store = new AuthStore()
-    let logins: Caller[] = []
+    let logins: Principal[] = []
     for (let step = 0; step < 700; step++) {
       const change = randomChange(prng)
       const [earlier, before] = [store.state, recordsIn(store)]

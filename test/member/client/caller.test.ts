@@ -1,7 +1,7 @@
 // Tests the error that a program gets once a request is no longer retried.
 
 import { expect, test } from 'vitest'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../../member/src/client/rpc-client.ts'
 import type { Channel, Reply } from '../../../member/src/client/channel.ts'
 import { RANGE, TXN } from '../../../member/src/client/methods.ts'
 import { status } from '../../../member/src/net/grpc/status.ts'
@@ -16,8 +16,8 @@ test.each([
     status('resourceExhausted', 'etcdserver: mvcc: database space exceeded'),
   ]
   const channel = { call: () => Promise.resolve({ status: endings.shift() }) } as unknown as Channel
-  const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
-  const written = caller.call({ ...TXN, isIdempotent: true }, newTxnRequest())
+  const rpc = new RpcClient(channel, SYSTEM_DEPENDENCIES)
+  const written = rpc.call({ ...TXN, isIdempotent: true }, newTxnRequest())
   await expect(written).rejects.toMatchObject({ code })
   expect(endings).toEqual([])
 })
@@ -33,10 +33,10 @@ test.each([
   ['close() before sending', UNSENT, true, ['SHUTTING_DOWN', 'SHUTTING_DOWN']],
 ])('only a write can be in doubt after %s', async (_, reply, isClosed, codes, reason?: string) => {
   const channel = { isClosed, call: () => Promise.resolve(reply) } as unknown as Channel
-  const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
+  const rpc = new RpcClient(channel, SYSTEM_DEPENDENCIES)
   const results = await Promise.allSettled([
-    caller.call(RANGE, newRangeRequest(), { timeoutMs: 1 }),
-    caller.call(TXN, newTxnRequest(), { timeoutMs: 1 }),
+    rpc.call(RANGE, newRangeRequest(), { timeoutMs: 1 }),
+    rpc.call(TXN, newTxnRequest(), { timeoutMs: 1 }),
   ])
   const details = reason === undefined ? {} : { reason }
   expect(results).toMatchObject(codes.map((code) => ({ reason: { code, details } })))

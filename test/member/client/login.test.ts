@@ -1,7 +1,7 @@
 // Tests when a client logs in and how a failed login is reported, against a scripted member.
 
 import { expect, test } from 'vitest'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../../member/src/client/rpc-client.ts'
 import type { Channel, Reply } from '../../../member/src/client/channel.ts'
 import { connect } from '../../../member/src/sdk/connect.ts'
 import { withLogin } from '../../../member/src/client/login.ts'
@@ -27,7 +27,7 @@ function member(respond: (token: string) => Reply, login?: () => Promise<Reply>)
   }
   const channel = { call, isClosed: false } as Channel
   const asUser = withLogin(channel, { name: 'shop', password: 'x' }, SYSTEM_DEPENDENCIES)
-  return { seen, caller: new Caller(asUser, SYSTEM_DEPENDENCIES) }
+  return { seen, rpc: new RpcClient(asUser, SYSTEM_DEPENDENCIES) }
 }
 
 test.each([
@@ -35,8 +35,8 @@ test.each([
   status('invalidArgument', 'etcdserver: revision of auth store is old'),
   status('invalidArgument', 'etcdserver: user name is empty'),
 ])('writes and renewals of leases that meet "$message" share one new login', async (refusal) => {
-  const { seen, caller } = member((token) => ({ status: token === 't1' ? refusal : OK }))
-  await Promise.all([caller.call(PUT, WRITE), caller.call(LEASE_KEEP_ALIVE, { ID: 1n })])
+  const { seen, rpc } = member((token) => ({ status: token === 't1' ? refusal : OK }))
+  await Promise.all([rpc.call(PUT, WRITE), rpc.call(LEASE_KEEP_ALIVE, { ID: 1n })])
   expect(seen).toEqual({ logins: 2, tokens: ['t1', 't1', 't2', 't2'] })
 })
 
@@ -44,8 +44,8 @@ test.each([
   [status('unavailable', 'etcdserver: request timed out'), 'OUTCOME_UNKNOWN'],
   [status('permissionDenied', 'etcdserver: permission denied'), 'PERMISSION_DENIED'],
 ])('a write that meets $message is not sent again', async (ending, code) => {
-  const { seen, caller } = member(() => ({ status: ending }))
-  await expect(caller.call(PUT, WRITE)).rejects.toMatchObject({ code })
+  const { seen, rpc } = member(() => ({ status: ending }))
+  await expect(rpc.call(PUT, WRITE)).rejects.toMatchObject({ code })
   expect(seen).toEqual({ logins: 1, tokens: ['t1'] })
 })
 
@@ -54,8 +54,8 @@ test.each<[string, () => Promise<Reply>]>([
   ['is cut off', () => Promise.resolve({ status: status('unavailable', ''), isUnanswered: true })],
   ['gives no token', () => Promise.resolve({ status: OK })],
 ])('a write whose login %s is certainly not applied', async (_, login) => {
-  const { seen, caller } = member(() => ({ status: OK }), login)
-  await expect(caller.call(PUT, WRITE, { timeoutMs: 100 })).rejects.toMatchObject({
+  const { seen, rpc } = member(() => ({ status: OK }), login)
+  await expect(rpc.call(PUT, WRITE, { timeoutMs: 100 })).rejects.toMatchObject({
     code: 'TIMEOUT',
   })
   expect(seen.tokens).toEqual([])
@@ -63,13 +63,13 @@ test.each<[string, () => Promise<Reply>]>([
 
 test('a cancelled call leaves the login running for the others', async () => {
   const login = Promise.withResolvers<Reply>()
-  const { seen, caller } = member(
+  const { seen, rpc } = member(
     () => ({ status: OK }),
     () => login.promise,
   )
   const aborter = new AbortController()
   const [first, second] = [aborter.signal, undefined].map((signal) =>
-    caller.call(PUT, WRITE, { signal }),
+    rpc.call(PUT, WRITE, { signal }),
   )
   aborter.abort(new Error('given up'))
   await expect(first).rejects.toThrow('given up')

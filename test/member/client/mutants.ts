@@ -24,10 +24,7 @@ export const MUTANTS: Readonly<Record<string, Patch>> = {
   'a batch leaves the window': session('oldest + BATCH_WINDOW', 'Infinity'),
   'a forgotten batch is always sent again': session('ageMs < idleMs / 2', 'true'),
   'a refused write overtakes its follower': session('i >= lastFollower', 'true'),
-  'a transaction misses earlier writes': patchOf('sdk/keys')(
-    'this.#caller.queue.hasWrites',
-    'false',
-  ),
+  'a transaction misses earlier writes': patchOf('sdk/keys')('this.#rpc.queue.hasWrites', 'false'),
   'a lock ends before its writes': patchOf('sdk/held-lock')('writes: [{ key }]', 'writes: []'),
 }
 

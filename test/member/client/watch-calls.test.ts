@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest'
 import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../../member/src/client/rpc-client.ts'
 import type { Channel, Listener } from '../../../member/src/client/channel.ts'
 import type { WatchOptions } from '../../../member/src/sdk/changes.ts'
 import { Cluster } from '../../../member/src/sdk/cluster.ts'
@@ -44,9 +44,9 @@ function setUp(member = new ApplyingMember()) {
     },
     close() {},
   }
-  const caller = new Caller(channel, { ...SYSTEM_DEPENDENCIES, clock: timers, timers })
-  caller.warn = (_key, message) => void warnings.add(message)
-  const cluster = new Cluster(caller, 'test')
+  const rpc = new RpcClient(channel, { ...SYSTEM_DEPENDENCIES, clock: timers, timers })
+  rpc.warn = (_key, message) => void warnings.add(message)
+  const cluster = new Cluster(rpc, 'test')
   const follow = (options: WatchOptions) => collect(cluster.watch(options))
   return {
     member,

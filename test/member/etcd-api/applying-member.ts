@@ -13,7 +13,7 @@ import { GrpcServer } from '../../../member/src/server/etcd-api/server.ts'
 import type { Status } from '../../../member/src/net/grpc/status.ts'
 import { Store } from '../../../member/src/store/mvcc/store.ts'
 import { Access } from '../../../member/src/store/node/auth/access.ts'
-import { type Caller, OWN_WORK } from '../../../member/src/store/node/auth-node.ts'
+import { type Principal, OWN_WORK } from '../../../member/src/store/node/auth-node.ts'
 import type { Admission } from '../../../member/src/store/node/requests/admission.ts'
 import type { WaitingLease } from '../../../member/src/store/node/requests/leases.ts'
 import { Watching } from '../../../member/src/store/node/requests/watching.ts'
@@ -69,11 +69,11 @@ export class ApplyingMember {
       request: RequestBody,
       write: { applied(result: ApplyResult): void },
       _timeoutMs: number,
-      caller: Caller | undefined,
+      caller: Principal | undefined,
     ): void => write.applied(this.#write(request, caller)),
     propose: async (
       request: RequestBody,
-      { caller }: { readonly caller?: Caller | undefined },
+      { caller }: { readonly caller?: Principal | undefined },
       read: (result: ApplyResult) => unknown,
     ) => read(this.#write(request, caller)),
   }
@@ -215,7 +215,7 @@ export class ApplyingMember {
     for (const request of this.behind.splice(0)) this.apply(request)
   }
 
-  #write(request: RequestBody, caller: Caller | undefined): ApplyResult {
+  #write(request: RequestBody, caller: Principal | undefined): ApplyResult {
     this.#catchUp()
     const index = this.stateMachine.appliedIndex + 1
     const quotaBytes = this.entryQuotaBytes

@@ -36,10 +36,10 @@ async function deadlinesOf(server: Server): Promise<Record<string, Date | undefi
 }
 
 async function classesOf({ url }: Server): Promise<Record<string, number>> {
-  const caller = dial([url], { credentials: {}, account: undefined })
-  onTestFinished(() => caller.close())
+  const rpc = dial([url], { credentials: {}, account: undefined })
+  onTestFinished(() => rpc.close())
   const request = newDeadlinesRequest({ key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) })
-  const { keys } = await caller.call(DEADLINES, request, { timeoutMs: 30_000 })
+  const { keys } = await rpc.call(DEADLINES, request, { timeoutMs: 30_000 })
   return Object.fromEntries(keys.map(({ key, disposable }) => [text(key), disposable]))
 }
 
@@ -152,13 +152,13 @@ test.skipIf(ETCD === undefined)(
   'a key with a lease and a deadline is refused for etcd, and the command reports new leases',
   async () => {
     const [source, target] = await startBoth('raftbase', 'etcd')
-    const caller = dial([source.url], { credentials: {}, account: undefined })
-    onTestFinished(() => caller.close())
+    const rpc = dial([source.url], { credentials: {}, account: undefined })
+    onTestFinished(() => rpc.close())
     await source.client.grant({ ID: 1n, TTL: 900n })
     const value = newPutRequest({ key: bytes('both'), lease: 1n })
     const txn = newTxnRequest({ success: [{ request: { type: 'requestPut', value } }] })
     const expiries = [{ ttlMs: 600_000, deadlineMs: 0, disposable: 0 }]
-    await caller.call(EXPIRING_TXN, { txn, expiries }, { timeoutMs: 30_000 })
+    await rpc.call(EXPIRING_TXN, { txn, expiries }, { timeoutMs: 30_000 })
     await expect(run(source, target)).rejects.toThrow('"both" has both a lease and a deadline')
     expect(await revisionOf(target)).toBe(1)
 

@@ -9,10 +9,10 @@ import { expect, test } from 'vitest'
 import type { Registry } from '../../../lib/telemetry/metrics.ts'
 import { ByteBudget } from '../../../member/src/net/budget/byte-budget.ts'
 import { admissionLimits } from '../../../member/src/config/limits.ts'
-import type { AuthNode, Caller } from '../../../member/src/store/node/auth-node.ts'
+import type { AuthNode, Principal } from '../../../member/src/store/node/auth-node.ts'
 import { Admission } from '../../../member/src/store/node/requests/admission.ts'
 import { Gate } from '../../../member/src/server/rest/gate.ts'
-import { RequestLedger } from '../../../member/src/server/rest/ledger.ts'
+import { OpenRequests } from '../../../member/src/server/rest/open-requests.ts'
 import { REST_LIMITS } from '../../../member/src/server/rest/limits.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
@@ -69,8 +69,8 @@ test('a body that arrives in pieces while its request waits is stored whole', as
 })
 
 test('requests that wait for a password check take no slot from an authenticated user (X11)', async () => {
-  const caller: Caller = { user: 'shop', revision: 1 }
-  const checked = Promise.withResolvers<Caller>()
+  const caller: Principal = { user: 'shop', revision: 1 }
+  const checked = Promise.withResolvers<Principal>()
   const deadlines: number[] = []
   const access: AuthNode = {
     isEnabled: true,
@@ -278,17 +278,17 @@ test.each<[string, (port: number, admission: Admission) => Promise<RawClient>, s
 function fullGate() {
   const timers = new ManualTimers()
   const admission = new Admission({ limits: ONE, clock: timers, timers, read: async () => {} })
-  const ledger = new RequestLedger({
+  const openRequests = new OpenRequests({
     budget: new ByteBudget(10_000),
     pipelinedMax: 9,
     onLeave() {},
   })
-  const gate = new Gate({ admission, ledger, timers, limits: REST_LIMITS })
+  const gate = new Gate({ admission, openRequests, timers, limits: REST_LIMITS })
   expect(admission.maybeEnter()).toBe(true)
   const request = new IncomingMessage(new Socket())
   request.headers['content-length'] = '1000'
   const reply = { raw: new ServerResponse(request), request: { raw: request, query: {} } }
-  return { admission, gate, scope: ledger.enter(reply as FastifyReply, 0) }
+  return { admission, gate, scope: openRequests.enter(reply as FastifyReply, 0) }
 }
 
 test('a queued body is charged to the budget once, and only while it is queued', async () => {

@@ -94,7 +94,7 @@ describe.each([2, 3, 4])('at feature level %i', (level) => {
 
   test('a read follows a write that waits for a watch to start', async () => {
     const { program, kv } = shuffled(level)
-    const hold = program.caller.holdWrites()
+    const hold = program.rpc.holdWrites()
     void kv.put('a', 'new')
     const read = kv.get('a')
     await program.pass(1000)

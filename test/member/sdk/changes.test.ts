@@ -2,7 +2,7 @@
 
 import { getEventListeners } from 'node:events'
 import { expect, test } from 'vitest'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../../member/src/client/rpc-client.ts'
 import { type Change, changesOf } from '../../../member/src/sdk/changes.ts'
 import type { Channel, Listener } from '../../../member/src/client/channel.ts'
 import type { Keys } from '../../../member/src/sdk/keys.ts'
@@ -28,9 +28,9 @@ test("a watch resumes after the last change that it received, not at the store's
       return { flow() {}, cancel() {} }
     },
   } as unknown as Channel
-  const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
+  const rpc = new RpcClient(channel, SYSTEM_DEPENDENCIES)
   const stop = new AbortController()
-  const changes = changesOf(caller, {} as Keys, { since: 5, signal: stop.signal })
+  const changes = changesOf(rpc, {} as Keys, { since: 5, signal: stop.signal })
   const first = changes.next()
   const event = newEvent({ kv: newKeyValue({ key: Buffer.from('a'), modRevision: 7 }) })
   const header = { clusterId: 0n, memberId: 0n, revision: 100, raftTerm: 0 }
@@ -205,13 +205,13 @@ test('a watch with currentValuesFirst and since yields the values, and then the 
 
 test('1,000 watches read their current values in turns, and a write neither waits for all nor is missed', async () => {
   const program = new Program()
-  const { cluster, caller, member } = program
+  const { cluster, rpc, member } = program
   member.put('a', 'old')
   const reads = { running: 0, peak: 0 }
   program.intercept = async (method, send) => {
     if (method !== 'Range') return send()
     reads.peak = Math.max(reads.peak, ++reads.running)
-    await caller.pause(100)
+    await rpc.pause(100)
     reads.running--
     return send()
   }
@@ -227,9 +227,9 @@ test('1,000 watches read their current values in turns, and a write neither wait
 
 test('watches that wait for their turn to read outlast a compaction', async () => {
   const program = new Program()
-  const { cluster, caller, member } = program
+  const { cluster, rpc, member } = program
   member.put('a', 'old')
-  program.intercept = (_method, send) => caller.pause(100).then(send)
+  program.intercept = (_method, send) => rpc.pause(100).then(send)
   const watches = Array.from({ length: 1000 }, () =>
     collect(cluster.watch({ key: 'a', currentValuesFirst: true })),
   )

@@ -3,7 +3,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { systemTimers } from '../../../lib/clock.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../../member/src/client/rpc-client.ts'
 import { Http2Channel } from '../../../member/src/client/http2-channel.ts'
 import { Keys } from '../../../member/src/sdk/keys.ts'
 import { Machine } from '../../../member/src/sdk/machine/machine.ts'
@@ -23,13 +23,13 @@ async function connected() {
   const endpoints = [(await emptied()).clientUrl]
   const channel = new Http2Channel({ endpoints, credentials: {}, timers: systemTimers, first: 0 })
   onTestFinished(() => channel.close())
-  const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
-  return { caller, keys: new Keys(caller) }
+  const rpc = new RpcClient(channel, SYSTEM_DEPENDENCIES)
+  return { rpc, keys: new Keys(rpc) }
 }
 
 test('the number of waiting commands is limited, and failed commands free their capacity', async () => {
-  const { caller, keys } = await connected()
-  using machine = await Machine.open(caller, keys, SUM, { snapshotEvery: 1000 })
+  const { rpc, keys } = await connected()
+  using machine = await Machine.open(rpc, keys, SUM, { snapshotEvery: 1000 })
   for (let round = 1; round <= 3; round++) {
     // The commands are cancelled before they are sent, so they cost the member nothing.
     const aborters = Array.from({ length: 10_001 }, () => new AbortController())
@@ -44,7 +44,7 @@ test('the number of waiting commands is limited, and failed commands free their 
 })
 
 test('a snapshot that throws ends its machine, and not the program', async () => {
-  const { caller, keys } = await connected()
+  const { rpc, keys } = await connected()
   const cause = new Error('no snapshot today')
   const definition = {
     name: 'sum',
@@ -56,7 +56,7 @@ test('a snapshot that throws ends its machine, and not the program', async () =>
     },
     restore: Number,
   }
-  const machine = await Machine.open(caller, keys, definition, { snapshotEvery: 1 })
+  const machine = await Machine.open(rpc, keys, definition, { snapshotEvery: 1 })
   await Promise.allSettled([machine.propose(undefined)])
   await expect(machine.closed).rejects.toMatchObject({ details: { field: 'snapshot' }, cause })
 })

@@ -110,7 +110,7 @@ describe.each([
 
   test('the writes of a lock holder are fenced', async () => {
     const { program, member } = programAt(level)
-    const kv = new Keys(program.caller, { key: Buffer.from('lock'), token: member.put('lock') })
+    const kv = new Keys(program.rpc, { key: Buffer.from('lock'), token: member.put('lock') })
     const ttl = { ttlSeconds: 5 }
     const writes = [() => kv.put('a', 1, ttl), () => kv.touch('a', ttl), () => kv.increment('a')]
     for (const write of writes) await write()

@@ -226,7 +226,7 @@ describe('a watch', () => {
     await program.pass(0)
     program.disconnect()
     if (what === 'its signal') aborter.abort('given up')
-    else program.caller.close()
+    else program.rpc.close()
     await program.pass(500)
     const { member } = program
     expect([outcome, member.watching.count, member.timers.count]).toEqual([{ error }, 0, 0])

@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../../member/src/client/rpc-client.ts'
 import type { Channel } from '../../../member/src/client/channel.ts'
 import { Cluster } from '../../../member/src/sdk/cluster.ts'
 import { LEASE_GRANT, TXN } from '../../../member/src/client/methods.ts'
@@ -52,7 +52,7 @@ const SILENT: Channel = {
 test('a holder detects by its own clock that the lock may be lost, however long its member is silent', async () => {
   const timers = new ManualTimers()
   const dependencies = { ...SYSTEM_DEPENDENCIES, clock: timers, timers }
-  const cluster = new Cluster(new Caller(SILENT, dependencies), 'test')
+  const cluster = new Cluster(new RpcClient(SILENT, dependencies), 'test')
   const { signal } = await new Promise<Held>((resolve, reject) => {
     const work = async (held: Held): Promise<void> => {
       resolve(held)

@@ -80,7 +80,7 @@ test.each([
   const program = new Program()
   program.intercept = (method, send) =>
     method === 'LeaseKeepAlive' ? new Promise(() => {}) : send()
-  program.once(slow, (send) => send().then((reply) => program.caller.pause(900).then(() => reply)))
+  program.once(slow, (send) => send().then((reply) => program.rpc.pause(900).then(() => reply)))
   const { outcome } = await holding(program, 'lock')
   await program.pass(endMs - 100)
   expect(outcome).toEqual({})
@@ -302,7 +302,7 @@ test.each(['lock', 'lead'] as const)(
   async (call) => {
     const program = new Program()
     const { outcome, finish } = await holding(program, call)
-    program.once('Range', (send) => program.caller.pause(100).then(send))
+    program.once('Range', (send) => program.rpc.pause(100).then(send))
     finish()
     await program.pass(0)
     void program.cluster.close()

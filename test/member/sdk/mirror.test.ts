@@ -18,7 +18,7 @@ async function setUp(options: Partial<MirrorOptions> = {}, level = 3) {
   const other = new Program(program.member).cluster.kv
   await other.put('f/a', 1)
   const warnings: string[] = []
-  program.caller.warn = (_key, message) => void warnings.push(message)
+  program.rpc.warn = (_key, message) => void warnings.push(message)
   const mirror = await program.cluster.mirror({ prefix: 'f/', ...options })
   return { program, kv: program.cluster.kv, other, mirror, warnings }
 }

@@ -163,7 +163,7 @@ test('an instance whose data changes during each of its writes joins and claims 
   program.intercept = async (method, send) => {
     if (method !== 'Put' && method !== 'Txn') return send()
     outcomeOf(program.cluster.register({ data: ++load }))
-    await program.caller.pause(50)
+    await program.rpc.pause(50)
     return send()
   }
   const joined = outcomeOf(program.cluster.partitions('jobs', 2, untilAborted))

@@ -2,7 +2,7 @@
 // test moves it, and the test may drop or refuse any call.
 
 import { setImmediate } from 'node:timers/promises'
-import { Caller } from '../../../member/src/client/caller.ts'
+import { RpcClient } from '../../../member/src/client/rpc-client.ts'
 import type { Channel, Listener, Reply } from '../../../member/src/client/channel.ts'
 import { ConnectedCluster } from '../../../member/src/sdk/connect.ts'
 import { Outbox } from '../../../member/src/sdk/embed/outbox.ts'
@@ -21,7 +21,7 @@ type Interceptor = (method: string, send: () => Promise<Reply>) => Promise<Reply
 
 export class Program {
   readonly member: ApplyingMember
-  readonly caller: Caller
+  readonly rpc: RpcClient
   readonly cluster: ConnectedCluster
   /** The program's wall clock is this far ahead of the test's time. */
   skewMs = 0
@@ -67,8 +67,8 @@ export class Program {
       monotonicMs: () => timers.monotonicMs() + this.blockedMs,
       wallMs: () => timers.wallMs() + this.skewMs + this.blockedMs,
     }
-    this.caller = new Caller(channel, { clock, timers, newId })
-    this.cluster = new ConnectedCluster(this.caller, {})
+    this.rpc = new RpcClient(channel, { clock, timers, newId })
+    this.cluster = new ConnectedCluster(this.rpc, {})
   }
 
   /** Ends the program's watches as a lost connection would. */

@@ -47,7 +47,7 @@ test("a holder and a waiter are told that their member's disk is the cause", asy
 test('every read of an overdue key rejects with the cause, and other keys stay readable', async () => {
   const program = new Program(new ApplyingMember({ level: 3 }))
   const {
-    caller,
+    rpc,
     cluster: { kv },
   } = program
   await kv.put('code', 1, { ttlSeconds: 1 })
@@ -59,9 +59,9 @@ test('every read of an overdue key rejects with the cause, and other keys stay r
     kv.get('code', { timeoutMs: 500 }),
     kv.expiry('code'),
     Array.fromAsync(kv.list()),
-    caller.call(RANGE, newRangeRequest({ key, countOnly: true, serializable: true })),
-    caller.call(TXN, newTxnRequest({ compare: [exists(key)] })),
-    caller.call(TXN, newTxnRequest({ success: [range] })),
+    rpc.call(RANGE, newRangeRequest({ key, countOnly: true, serializable: true })),
+    rpc.call(TXN, newTxnRequest({ compare: [exists(key)] })),
+    rpc.call(TXN, newTxnRequest({ success: [range] })),
   ])
   await program.pass(11_000)
   for (const read of await reads) {

@@ -23,6 +23,10 @@ import type { NodeMessage } from '../../../member/src/store/transport/transport.
 import * as keys from '../../../member/src/wire/keys.gen.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'
 import * as mvcc from '../../../member/src/wire/mvcc.gen.ts'
+import {
+  decodeNodeMessage,
+  encodeNodeMessage,
+} from '../../../member/src/store/transport/node-codec.ts'
 import * as raft from '../../../member/src/wire/raft-codec.ts'
 import { Reader } from '../../../member/src/wire/reader.ts'
 import * as request from '../../../member/src/wire/request.gen.ts'
@@ -364,8 +368,8 @@ describe('hand-written codecs agree with @bufbuild/protobuf in both directions',
   })
   check<NodeMessage>('NodeMessage', {
     random: randomNodeMessage,
-    encode: raft.encodeNodeMessage,
-    decode: raft.decodeNodeMessage,
+    encode: encodeNodeMessage,
+    decode: decodeNodeMessage,
     theirs: theirNodeMessage,
   })
 })

@@ -17,6 +17,10 @@ import {
 } from '../../../member/src/wire/kv.gen.ts'
 import * as kv from '../../../member/src/wire/kv.gen.ts'
 import { decodeKeyValue, encodeKeyValue, newKeyValue } from '../../../member/src/wire/mvcc.gen.ts'
+import {
+  decodeNodeMessage,
+  encodeNodeMessage,
+} from '../../../member/src/store/transport/node-codec.ts'
 import * as raft from '../../../member/src/wire/raft-codec.ts'
 import { NESTING_MAX, Reader, isMalformed } from '../../../member/src/wire/reader.ts'
 import {
@@ -91,8 +95,8 @@ const targets: Readonly<Record<string, Target>> = {
     sample: (prng) => raft.encodePeerMessage(randomPeerMessage(prng, from, from)),
   },
   nodeMessage: {
-    decode: raft.decodeNodeMessage,
-    sample: (prng) => raft.encodeNodeMessage(randomNodeMessage(prng)),
+    decode: decodeNodeMessage,
+    sample: (prng) => encodeNodeMessage(randomNodeMessage(prng)),
   },
   request: {
     decode: decodeRequest,

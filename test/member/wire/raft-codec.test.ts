@@ -7,14 +7,16 @@ import { SeededPrng } from '../../../lib/prng.ts'
 import type { MsgApp } from '../../../member/src/wire/raft-message.ts'
 import type { MemberId } from '../../../member/src/wire/raft-types.ts'
 import {
+  decodeNodeMessage,
+  encodeNodeMessage,
+} from '../../../member/src/store/transport/node-codec.ts'
+import {
   decodeConfChange,
   decodeHardState,
-  decodeNodeMessage,
   decodePeerMessage,
   decodeSnapshotMeta,
   encodeConfChange,
   encodeHardState,
-  encodeNodeMessage,
   encodePeerMessage,
   encodeSnapshotMeta,
   entrySize,

@@ -68,7 +68,7 @@ const LISTENER: AllowedImport = { path: 'member/src/net/listener/' }
 const ETCD_VERSION: AllowedImport = { path: 'member/src/config/etcd-version.ts' }
 const WIRE: AllowedImport = { path: 'member/src/wire/' }
 const SERIAL_TABLE: AllowedImport = { path: 'lib/serial-table.ts' }
-const OPERATOR_DEADLINE: AllowedImport = { path: 'operator/src/deadline.ts' }
+const CALL_TIMEOUT: AllowedImport = { path: 'operator/src/call-timeout.ts' }
 const HEALTH: AllowedImport = { path: 'lib/health.ts' }
 const REST_CLIENT: readonly AllowedImport[] = ['request', 'request-error', 'body', 'events'].map(
   (name) => ({ path: `member/src/client/rest-client/${name}.ts` }),
@@ -440,7 +440,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   },
   {
     root: 'operator/src/kube/',
-    imports: [LIB, { path: 'operator/src/api/' }, OPERATOR_DEADLINE],
+    imports: [LIB, { path: 'operator/src/api/' }, CALL_TIMEOUT],
   },
   {
     root: 'operator/src/controller/',
@@ -450,7 +450,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'operator/src/kube/errors.ts' },
       { path: 'operator/src/kube/micro-time.ts' },
       types('operator/src/kube/kube-api.ts'),
-      OPERATOR_DEADLINE,
+      CALL_TIMEOUT,
     ],
     externals: [],
   },
@@ -467,7 +467,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/net/grpc/status.ts' },
       { path: 'member/src/wire/auth.gen.ts' },
       types('member/src/wire/rest-contract.ts'),
-      OPERATOR_DEADLINE,
+      CALL_TIMEOUT,
     ],
     externals: ['node:http', 'node:https'],
   },

@@ -28,7 +28,7 @@ export interface Disconnection {
 }
 
 /** The totals that all accounts keep up to date, and what they need of the budget. */
-export interface Ledger {
+export interface BudgetTotals {
   /** These accounts hold responses or are waiting to. */
   readonly active: Set<Account>
   /** This includes the memory that is reserved for responses. */
@@ -54,7 +54,7 @@ interface Waiter {
 }
 
 export class Account {
-  readonly #ledger: Ledger
+  readonly #totals: BudgetTotals
   readonly #socket: Duplex
   readonly #streams = new Set<Backlog>()
   readonly waiters = new Map<object, Waiter>()
@@ -76,8 +76,8 @@ export class Account {
   #isActive = false
   #isClosed: boolean
 
-  constructor(ledger: Ledger, socket: Duplex) {
-    this.#ledger = ledger
+  constructor(totals: BudgetTotals, socket: Duplex) {
+    this.#totals = totals
     this.#socket = socket
     this.#isClosed = socket.destroyed
     socket.once('close', () => this.#close())
@@ -85,14 +85,14 @@ export class Account {
 
   /** Returns whether a response of about this size may be encoded now. If not, call `wait`. */
   admit(bytes: number): boolean {
-    const ledger = this.#ledger
-    if (this.#isClosed || ledger.isOverdrawn) return false
+    const totals = this.#totals
+    if (this.#isClosed || totals.isOverdrawn) return false
     if (this.#grantedBytes > 0) {
       this.#grantedBytes = Math.max(0, this.#grantedBytes - bytes)
       this.#update()
       return true
     }
-    return this.#fits(bytes) && (bytes <= SMALL_RESPONSE_BYTES || ledger.waitingCount === 0)
+    return this.#fits(bytes) && (bytes <= SMALL_RESPONSE_BYTES || totals.waitingCount === 0)
   }
 
   /**
@@ -101,14 +101,14 @@ export class Account {
    */
   wait(owner: object, bytes: number, resume: () => void): void {
     if (this.#isClosed || this.waiters.has(owner)) return
-    this.waiters.set(owner, { bytes, resume, sincePoll: this.#ledger.pollCount })
-    this.#ledger.waitingCount++
+    this.waiters.set(owner, { bytes, resume, sincePoll: this.#totals.pollCount })
+    this.#totals.waitingCount++
     this.#update()
-    this.#ledger.paused()
+    this.#totals.paused()
   }
 
   cancel(owner: object): void {
-    if (this.waiters.delete(owner)) this.#ledger.waitingCount--
+    if (this.waiters.delete(owner)) this.#totals.waitingCount--
   }
 
   /**
@@ -135,18 +135,18 @@ export class Account {
     }
     this.#largestBytes = Math.max(this.#largestBytes, bytes)
     this.#update(this.unreadBytes + heldBytes)
-    this.#ledger.wrote(heldBytes)
+    this.#totals.wrote(heldBytes)
   }
 
   /** Adds to, or subtracts from, the memory of the connection itself, which the listener bounds. */
   chargeConnection(bytes: number): void {
-    this.#ledger.chargeConnection(this.#socket, bytes)
+    this.#totals.chargeConnection(this.#socket, bytes)
   }
 
   disconnect(reason: Disconnection['reason']): void {
     if (this.#isClosed) return
     const { remoteAddress, remotePort } = this.#socket as Partial<Socket>
-    this.#ledger.disconnected({ reason, remoteAddress, remotePort, unreadBytes: this.unreadBytes })
+    this.#totals.disconnected({ reason, remoteAddress, remotePort, unreadBytes: this.unreadBytes })
     this.#close()
     this.#socket.destroy()
   }
@@ -161,7 +161,7 @@ export class Account {
   /** The lowest rank resumes first. It falls with time, so that a large response gets its turn. */
   get rank(): number {
     const { bytes, sincePoll } = this.waiters.values().next().value!
-    const waitedPolls = this.#ledger.pollCount - Math.max(sincePoll, this.#resumedPoll)
+    const waitedPolls = this.#totals.pollCount - Math.max(sincePoll, this.#resumedPoll)
     return (this.responseBytes + bytes) / (1 + waitedPolls)
   }
 
@@ -175,7 +175,7 @@ export class Account {
     if (this.responseBytes > 0 || this.waiters.size > 0) return
     this.#largestBytes = 0
     this.#isActive = false
-    this.#ledger.active.delete(this)
+    this.#totals.active.delete(this)
   }
 
   poll(): void {
@@ -194,7 +194,7 @@ export class Account {
     const [first] = this.waiters
     if (first === undefined) return false
     const [owner, { bytes, sincePoll, resume }] = first
-    const { pollCount, isOverdrawn } = this.#ledger
+    const { pollCount, isOverdrawn } = this.#totals
     if (sincePoll === pollCount || isOverdrawn || !this.#fits(bytes)) return false
     this.cancel(owner)
     this.#resumedPoll = pollCount
@@ -205,7 +205,7 @@ export class Account {
   }
 
   #fits(bytes: number): boolean {
-    if (this.#ledger.hasCapacity) return true
+    if (this.#totals.hasCapacity) return true
     return bytes <= SMALL_RESPONSE_BYTES && this.responseBytes < SMALL_BACKLOG_BYTES
   }
 
@@ -217,15 +217,15 @@ export class Account {
 
   #update(unreadBytes = this.unreadBytes): void {
     if (this.#isClosed) return
-    const ledger = this.#ledger
+    const totals = this.#totals
     // The unread pieces of a response lie within its reservation.
     const responseBytes = Math.max(unreadBytes, this.#reservedBytes) + this.#grantedBytes
-    ledger.unreadBytes += unreadBytes - this.unreadBytes
-    ledger.responseBytes += responseBytes - this.responseBytes
-    ledger.largestBytes = Math.max(ledger.largestBytes, Math.min(this.#largestBytes, responseBytes))
+    totals.unreadBytes += unreadBytes - this.unreadBytes
+    totals.responseBytes += responseBytes - this.responseBytes
+    totals.largestBytes = Math.max(totals.largestBytes, Math.min(this.#largestBytes, responseBytes))
     this.unreadBytes = unreadBytes
     this.responseBytes = responseBytes
-    if (!this.#isActive) ledger.active.add(this)
+    if (!this.#isActive) totals.active.add(this)
     this.#isActive = true
   }
 
@@ -234,10 +234,10 @@ export class Account {
     this.#grantedBytes = 0
     this.#update(0)
     this.#isClosed = true
-    this.#ledger.waitingCount -= this.waiters.size
+    this.#totals.waitingCount -= this.waiters.size
     this.waiters.clear()
     this.#streams.clear()
-    this.#ledger.active.delete(this)
+    this.#totals.active.delete(this)
   }
 }
 

@@ -11,7 +11,7 @@ import type { Duplex } from 'node:stream'
 import { systemTimers, type TimerHandle, type Timers } from '../../../../lib/clock.ts'
 import { UserShares } from './user-shares.ts'
 import { CLIENT_MEMORY_BYTES_DEFAULT } from '../../config/limits.ts'
-import { Account, type Disconnection, type Ledger } from './account.ts'
+import { Account, type Disconnection, type BudgetTotals } from './account.ts'
 
 /** A request of this size is never refused for the memory that others hold. */
 export const SMALL_REQUEST_BYTES = 4096
@@ -39,11 +39,11 @@ export interface CallShare {
 
 interface BudgetOptions {
   readonly timers?: Timers
-  readonly chargeConnection?: Ledger['chargeConnection']
+  readonly chargeConnection?: BudgetTotals['chargeConnection']
   readonly onDisconnect?: (disconnection: Disconnection) => void
 }
 
-export class ByteBudget implements Ledger {
+export class ByteBudget implements BudgetTotals {
   readonly limitBytes: number
   readonly #options: BudgetOptions
   readonly #accounts = new WeakMap<Duplex, Account>()
@@ -201,7 +201,7 @@ export class ByteBudget implements Ledger {
     for (const account of this.active) account.measure()
   }
 
-  // Ledger
+  // BudgetTotals
 
   get hasCapacity(): boolean {
     return this.#hasCapacityFor(this.responseBytes)

@@ -1,7 +1,14 @@
-// The options that all adapters share. An adapter adds its own to ADAPTER_KINDS.
+// The options that all adapters share. An adapter adds its own to ADAPTER_VALIDATORS.
 
 import type { Cluster } from '../cluster.ts'
-import { checkArgument, checkOptions, FLAG, type Kind, type Kinds, NAME } from '../options.ts'
+import {
+  checkArgument,
+  checkOptions,
+  FLAG,
+  type Validator,
+  type Validators,
+  NAME,
+} from '../options.ts'
 
 /** This is long enough for an election after the leader has failed. */
 export const ADAPTER_TIMEOUT_MS = 2000
@@ -27,7 +34,7 @@ export interface AdapterOptions {
   readonly checkVersion?: boolean | undefined
 }
 
-export const ADAPTER_KINDS: Kinds<AdapterOptions> = {
+export const ADAPTER_VALIDATORS: Validators<AdapterOptions> = {
   prefix: NAME,
   timeoutMs: {
     accepted: 'a number of milliseconds above 0, up to 3,600,000',
@@ -41,7 +48,7 @@ export const ADAPTER_KINDS: Kinds<AdapterOptions> = {
 }
 
 /** This tests the shape, because a program may have two copies of the package. */
-export const CLUSTER: Kind = {
+export const CLUSTER: Validator = {
   accepted: 'a member or a client as its first argument: pass the result of openCluster()',
   isValid: (value) => hasMethod(value, 'watch') && hasMethod((value as Cluster).kv, 'get'),
 }
@@ -51,10 +58,10 @@ export function checkAdapterArguments(
   adapter: string,
   cluster: ClusterSource,
   options: unknown,
-  kinds: Readonly<Record<string, Kind>>,
+  validators: Readonly<Record<string, Validator>>,
 ): void {
   if (!hasMethod(cluster, 'then')) checkArgument(adapter, 'cluster', cluster, CLUSTER)
-  checkOptions(adapter, options, kinds)
+  checkOptions(adapter, options, validators)
 }
 
 function hasMethod(value: unknown, name: string): boolean {

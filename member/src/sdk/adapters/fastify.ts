@@ -6,7 +6,7 @@ import type {} from 'fastify'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { MemberLogger } from '../embed/logger.ts'
 import { type OpenedCluster, openCluster, type OpenOptions } from '../open/open-cluster.ts'
-import { CALL_KINDS, checkArgument } from '../options.ts'
+import { CALL_VALIDATORS, checkArgument } from '../options.ts'
 
 declare module 'fastify' {
   interface FastifyInstance {
@@ -71,7 +71,7 @@ async function open(
 ): Promise<OpenedCluster> {
   // With `logger: false`, Fastify's logger has no level and discards everything, even failures.
   const { logger = log.level === undefined ? undefined : log, signal = closing } = options
-  checkArgument('fastifyRaftbase', 'signal', signal, CALL_KINDS.signal)
+  checkArgument('fastifyRaftbase', 'signal', signal, CALL_VALIDATORS.signal)
   return openCluster({ ...options, logger, signal: AbortSignal.any([signal, closing]) })
 }
 

@@ -1,7 +1,7 @@
 // Opens a cluster by discovery. The program is always a client, and its instance merely starts or
 // stops a member beside it, so the program does not notice when it gains or loses a seat.
 
-import { closedError } from '../../client/caller.ts'
+import { closedError } from '../../client/rpc-client.ts'
 import type { ClientTls } from '../../client/credentials.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import { PORT_OFFSETS } from '../../server/discovery/addresses.ts'
@@ -18,12 +18,12 @@ import { warner } from '../warnings.ts'
 import { InstanceThread } from './instance-thread.ts'
 import { refuseReplaced } from './member-config.ts'
 import {
-  DISCOVER_KINDS,
+  DISCOVER_VALIDATORS,
   type DiscoverOptions,
   invalid,
   readDiscovery,
   readSeating,
-  SEAT_KINDS,
+  SEAT_VALIDATORS,
   type SeatOptions,
   VARIABLES,
 } from './options.ts'
@@ -36,7 +36,7 @@ export async function openDiscovered(
   options: Omit<MemberOptions, 'instance'> & { readonly tls: ClientTls | undefined },
 ): Promise<OpenedClient> {
   const { logger: given, signal, user, password, tls, ...others } = options
-  checkOptions('openCluster', own, { ...DISCOVER_KINDS, ...SEAT_KINDS })
+  checkOptions('openCluster', own, { ...DISCOVER_VALIDATORS, ...SEAT_VALIDATORS })
   refuseReplaced(others)
   const { standalone: _standalone, ...settings } = others
   const account = accountOf('openCluster', { user, password })
@@ -47,7 +47,7 @@ export async function openDiscovered(
   if (!seating.votes) {
     const channel = locatingChannel(discovery, account, warner(logger))
     channel.start()
-    return whenServed(new OpenedClient(channel.caller, channel.access, { logger }), channel, signal)
+    return whenServed(new OpenedClient(channel.rpc, channel.access, { logger }), channel, signal)
   }
   refuseApplicationPort(discovery.basePort)
   const channel = new RoutedChannel(discovery.tls, account)
@@ -90,7 +90,7 @@ class Instance extends OpenedClient {
     data: Omit<InstanceData, 'ended' | 'program'>,
     logger: MemberLogger | undefined,
   ) {
-    super(channel.caller, channel.access, { logger })
+    super(channel.rpc, channel.access, { logger })
     const refused = Promise.withResolvers<void>()
     const warnOnce = warner(logger)
     let isOpen = false

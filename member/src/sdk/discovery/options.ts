@@ -15,7 +15,7 @@ import { BASE_PORT_DEFAULT, splitAddress } from '../../server/discovery/addresse
 import type { CreatePolicy } from '../../server/discovery/decide.ts'
 import { parseBasePort, parseNames } from '../../server/discovery/names.ts'
 import { credentialsFrom, type InstanceTls, parseSecrets } from '../../server/discovery/secret.ts'
-import { FLAG, isWhole, type Kind, type Kinds, NAME } from '../options.ts'
+import { FLAG, isWhole, type Validator, type Validators, NAME } from '../options.ts'
 
 /** Each option defaults to a variable, such as `basePort` to RAFTBASE_BASE_PORT. */
 export interface DiscoverOptions {
@@ -51,20 +51,20 @@ export const VARIABLES: Readonly<Record<keyof Options, string>> = {
   listenHost: 'RAFTBASE_LISTEN_HOST',
 }
 
-const TEXTS: Kind = {
+const TEXTS: Validator = {
   accepted: 'text or a list of texts',
   isValid: (value) => [value].flat().every((item) => typeof item === 'string'),
 }
 
 /** @internal These check only the types. */
-export const DISCOVER_KINDS: Kinds<DiscoverOptions> = {
+export const DISCOVER_VALIDATORS: Validators<DiscoverOptions> = {
   discover: TEXTS,
   secret: TEXTS,
   basePort: { accepted: 'a port', isValid: isWhole(1) },
 }
 
 /** @internal */
-export const SEAT_KINDS: Kinds<SeatOptions> = {
+export const SEAT_VALIDATORS: Validators<SeatOptions> = {
   voters: { accepted: 'the number 1, 3, 5 or 7', isValid: isWhole(1) },
   create: { ...NAME, accepted: 'majority, alone or never' },
   vote: FLAG,

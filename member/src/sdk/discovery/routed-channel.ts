@@ -3,7 +3,7 @@
 
 import { systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { systemPrng } from '../../../../lib/prng.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import type { Channel, Listener, Reply, SendOptions, StreamingCall } from '../../client/channel.ts'
 import type { Access } from '../../client/dial.ts'
 import { Http2Channel } from '../../client/http2-channel.ts'
@@ -23,7 +23,7 @@ type RouteSource = (onRoute: (route: Route) => void) => () => void
 
 export class RoutedChannel implements Channel {
   readonly access: Access
-  readonly caller: Caller
+  readonly rpc: RpcClient
   readonly #served = Promise.withResolvers<void>()
   /** Resolves when a voter serves for the first time. */
   readonly served = this.#served.promise
@@ -39,7 +39,7 @@ export class RoutedChannel implements Channel {
     this.#inner = new Http2Channel({ endpoints: [], credentials, timers: systemTimers, first })
     this.#source = source
     this.access = { credentials, account }
-    this.caller = new Caller(withLogin(this, account, SYSTEM_DEPENDENCIES), SYSTEM_DEPENDENCIES)
+    this.rpc = new RpcClient(withLogin(this, account, SYSTEM_DEPENDENCIES), SYSTEM_DEPENDENCIES)
   }
 
   get isClosed(): boolean {

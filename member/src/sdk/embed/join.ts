@@ -9,13 +9,14 @@
 import { readFileSync } from 'node:fs'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { findStore } from '../../server/boot/etcd-data.ts'
-import type { Caller } from '../../client/caller.ts'
-import { CONNECT_KINDS, type JoinOptions, warnOfUnusedTls, urlsOf } from '../connect.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
+import { CONNECT_VALIDATORS, type JoinOptions, warnOfUnusedTls, urlsOf } from '../connect.ts'
 import { type ClientTls, type Credentials, readTls } from '../../client/credentials.ts'
 import { type Access, dial } from '../../client/dial.ts'
-import { type ClusterMember, Deadline, idText, listMembers, removeById } from '../membership.ts'
+import { CallTimeout } from '../call-timeout.ts'
+import { type ClusterMember, idText, listMembers, removeById } from '../membership.ts'
 import { MEMBER_ADD, MEMBER_UPDATE } from '../../client/methods.ts'
-import { CALL_KINDS, checkArgument, checkOptions, type Kinds } from '../options.ts'
+import { CALL_VALIDATORS, checkArgument, checkOptions, type Validators } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { METADATA_FILE, RESTORED_FILE, TOMBSTONE_FILE } from '../../store/wal/metadata.ts'
 import type { MemberState } from './port-messages.ts'
@@ -29,7 +30,10 @@ const STARTS_MAX = 5
 const RESTART_MS = 300
 const POLL_MS = 20
 
-const JOIN_KINDS: Kinds<JoinOptions> = { ...CONNECT_KINDS, timeoutMs: CALL_KINDS.timeoutMs }
+const JOIN_VALIDATORS: Validators<JoinOptions> = {
+  ...CONNECT_VALIDATORS,
+  timeoutMs: CALL_VALIDATORS.timeoutMs,
+}
 
 interface StartedMember {
   readonly state: MemberState | undefined
@@ -49,7 +53,7 @@ interface JoinRequest<Member> {
 /** Throws INVALID_ARGUMENT. */
 export function readJoin(given: unknown, settings: MemberSettings): JoinOptions {
   const options = typeof given === 'string' || Array.isArray(given) ? { endpoints: given } : given
-  checkOptions('join', options, JOIN_KINDS)
+  checkOptions('join', options, JOIN_VALIDATORS)
   for (const field of ['initialCluster', 'initialClusterState'] as const) {
     checkArgument('startMember', field, settings[field], {
       accepted: 'nothing together with join, which asks the cluster for its members',
@@ -82,8 +86,8 @@ function readSetting(field: string, path: string | undefined): Uint8Array | unde
 
 export class Join<Member extends StartedMember> {
   readonly #request: JoinRequest<Member>
-  readonly #caller: Caller
-  readonly #deadline: Deadline
+  readonly #rpc: RpcClient
+  readonly #timeout: CallTimeout
   /** The member's ID, if this call and not an earlier process has registered the member. */
   #addedId: string | undefined
 
@@ -93,8 +97,8 @@ export class Join<Member extends StartedMember> {
     this.#request = request
     const urls = urlsOf(endpoints, access.credentials ?? {})
     warnOfUnusedTls('join', options.tls, urls)
-    this.#caller = dial(urls, access)
-    this.#deadline = new Deadline(this.#caller, { timeoutMs, signal })
+    this.#rpc = dial(urls, access)
+    this.#timeout = new CallTimeout(this.#rpc, { timeoutMs, signal })
   }
 
   /** Resolves once the member is a voter. When it rejects, the member is not running. */
@@ -109,7 +113,7 @@ export class Join<Member extends StartedMember> {
       await this.#unregister()
       throw withReplacementAdvice(error)
     } finally {
-      this.#caller.close()
+      this.#rpc.close()
     }
   }
 
@@ -118,7 +122,7 @@ export class Join<Member extends StartedMember> {
     for (let count = 1; ; count++) {
       // A member with data skips registration, because the others may need its vote to respond.
       if (hasIdentity(config)) return start({ initialClusterState: 'existing' })
-      const others = await this.#deadline.retry(() => this.#register())
+      const others = await this.#timeout.retry(() => this.#register())
       const initialCluster = {
         ...Object.fromEntries(others.map(({ id, name, peerUrls }) => [name || id, peerUrls])),
         [config.name]: config.advertisePeerUrls,
@@ -128,18 +132,18 @@ export class Join<Member extends StartedMember> {
       } catch (error) {
         const isUnreachable = hasCode(error, 'PEER_UNREACHABLE')
         const isOutdated = error instanceof RaftbaseError && error.details['reason'] === 'peerUrls'
-        const mayRetry = count < STARTS_MAX && this.#deadline.leftMs > RESTART_MS
+        const mayRetry = count < STARTS_MAX && this.#timeout.leftMs > RESTART_MS
         if (isUnreachable && !mayRetry) throw peersUnreachable(others, error)
         if (!(mayRetry && (isUnreachable || isOutdated))) throw error
       }
-      await this.#caller.pause(RESTART_MS, signal)
+      await this.#rpc.pause(RESTART_MS, signal)
     }
   }
 
   /** Adds the member unless its peer URLs are registered already. Returns the other members. */
   async #register(): Promise<readonly ClusterMember[]> {
     const { name, advertisePeerUrls: peerURLs, dataDir } = this.#request.config
-    const members = await listMembers(this.#caller, this.#deadline.call)
+    const members = await listMembers(this.#rpc, this.#timeout.call)
     const own = members.filter(
       (member) => member.name === name || member.peerUrls.some((url) => peerURLs.includes(url)),
     )
@@ -147,7 +151,7 @@ export class Join<Member extends StartedMember> {
     if (own.length === 0) {
       // A member that is added as a voter is a learner until the leader sees that it has caught up.
       const request = { peerURLs, isLearner: false }
-      const { member } = await this.#caller.call(MEMBER_ADD, request, this.#deadline.call)
+      const { member } = await this.#rpc.call(MEMBER_ADD, request, this.#timeout.call)
       this.#addedId = member && idText(member.ID)
     }
     return members.filter((member) => !own.includes(member))
@@ -156,12 +160,12 @@ export class Join<Member extends StartedMember> {
   /** A member that never started counts as a dead voter, and would keep others from joining. */
   async #unregister(): Promise<void> {
     if (this.#addedId === undefined || hasIdentity(this.#request.config)) return
-    const deadline = new Deadline(this.#caller, { timeoutMs: UNREGISTER_TIMEOUT_MS })
+    const timeout = new CallTimeout(this.#rpc, { timeoutMs: UNREGISTER_TIMEOUT_MS })
     try {
       // Another process with the same peer URL may have started under this id meanwhile.
-      const members = await listMembers(this.#caller, deadline.call)
+      const members = await listMembers(this.#rpc, timeout.call)
       const isUnused = members.some(({ id, name }) => id === this.#addedId && name === '')
-      if (isUnused) await removeById(this.#caller, this.#addedId, deadline)
+      if (isUnused) await removeById(this.#rpc, this.#addedId, timeout)
     } catch {
       // The caller gets the error of the start, and the next start reuses the entry.
     }
@@ -170,14 +174,10 @@ export class Join<Member extends StartedMember> {
   /** A member that the leader has never reached cannot publish its corrected peer URLs itself. */
   async #correctPeerUrls(member: Member): Promise<void> {
     const peerURLs = this.#request.config.advertisePeerUrls
-    const members = await listMembers(this.#caller, this.#deadline.call)
+    const members = await listMembers(this.#rpc, this.#timeout.call)
     const own = members.find(({ id }) => id === member.state?.status.memberId)
     if (own?.name !== '' || own.peerUrls.toSorted().join() === peerURLs.toSorted().join()) return
-    await this.#caller.call(
-      MEMBER_UPDATE,
-      { ID: BigInt(`0x${own.id}`), peerURLs },
-      this.#deadline.call,
-    )
+    await this.#rpc.call(MEMBER_UPDATE, { ID: BigInt(`0x${own.id}`), peerURLs }, this.#timeout.call)
   }
 
   async #waitForVote(member: Member): Promise<void> {
@@ -187,18 +187,18 @@ export class Join<Member extends StartedMember> {
     let cause: unknown
     // The wait does not depend on this, because a member that has joined needs no endpoint.
     if (this.#addedId === undefined && !isVoter(member.state)) {
-      this.#deadline
+      this.#timeout
         .retry(() => this.#correctPeerUrls(member))
         .catch((error: unknown) => (cause = error))
     }
     while (!isVoter(member.state)) {
       signal?.throwIfAborted()
       failed.signal.throwIfAborted()
-      if (this.#deadline.leftMs <= 0) {
+      if (this.#timeout.leftMs <= 0) {
         const message = `the member has not become a voter within join.timeoutMs: check that the others can reach ${config.advertisePeerUrls.join(', ')}, and start it again with the same dataDir to continue. To give up instead, call removeMember('${member.state?.status.memberId}') on another member, because an unfinished join can block others`
         throw new RaftbaseError('NOT_READY', message, { details: { reason: 'learner' }, cause })
       }
-      await this.#caller.pause(POLL_MS)
+      await this.#rpc.pause(POLL_MS)
     }
   }
 }

@@ -4,7 +4,7 @@
 import { EventEmitter } from 'node:events'
 import { DOCS_URL } from '../../../../lib/addresses.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { Caller, type ClientDependencies, SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
+import { RpcClient, type ClientDependencies, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import { endOfTurn } from '../../client/end-of-turn.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { Cluster } from '../cluster.ts'
@@ -13,13 +13,14 @@ import { type Account, withLogin } from '../../client/login.ts'
 import {
   Machine,
   type MachineHost,
-  MACHINE_READ_KINDS,
+  MACHINE_READ_VALIDATORS,
   type MachineReadOptions,
 } from '../machine/machine.ts'
 import { processWarnings, reportingTo } from '../machine/reporting.ts'
 import { checkDefinition, type MachineDefinition } from '../machine/definition.ts'
-import { Deadline, idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
-import { CALL_KINDS, checkOptions } from '../options.ts'
+import { CallTimeout } from '../call-timeout.ts'
+import { idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
+import { CALL_VALIDATORS, checkOptions } from '../options.ts'
 import type { Warn } from '../warnings.ts'
 import { warner } from '../warnings.ts'
 import { guarded, logLine, type MemberLogger } from './logger.ts'
@@ -69,7 +70,7 @@ export class EmbeddedMember extends Cluster {
   /** @internal */
   readonly started: Promise<void>
   readonly #channel: PortChannel
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #host: Host
   readonly #log: MemberLogger
   readonly #missingMachines: MissingMachines
@@ -88,16 +89,16 @@ export class EmbeddedMember extends Cluster {
     const channel = new PortChannel(worker, endOfTurn)
     const { dependencies = SYSTEM_DEPENDENCIES } = options
     const asUser = withLogin(channel, options.account, dependencies)
-    const caller = new Caller(asUser, dependencies)
+    const rpc = new RpcClient(asUser, dependencies)
     const access = () => ({ credentials: options.credentials(), account: options.account })
-    super(caller, options.name, access, 'member')
-    this.#caller = caller
-    caller.warn = warner(options.logger)
+    super(rpc, options.name, access, 'member')
+    this.#rpc = rpc
+    rpc.warn = warner(options.logger)
     this.#host = options
     this.name = options.name
     this.#channel = channel
     this.#log = guarded(options.logger)
-    this.#missingMachines = new MissingMachines(caller, {
+    this.#missingMachines = new MissingMachines(rpc, {
       isInterested: () =>
         options.logger !== undefined || this.events.listenerCount('machineMissing') > 0,
       missing: (machine) => {
@@ -129,16 +130,10 @@ export class EmbeddedMember extends Cluster {
     options: MachineReadOptions = {},
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
-    checkOptions('machine', options, MACHINE_READ_KINDS)
+    checkOptions('machine', options, MACHINE_READ_VALIDATORS)
     const { name, version } = definition
     this.#missingMachines.opened(name)
-    const opening = Machine.open(
-      this.#caller,
-      this.kv,
-      definition,
-      this.#machineHost(name),
-      options,
-    )
+    const opening = Machine.open(this.#rpc, this.kv, definition, this.#machineHost(name), options)
     void this.#host.managed?.machines.track(name, version, opening, options.signal)
     return opening
   }
@@ -160,7 +155,7 @@ export class EmbeddedMember extends Cluster {
   /** Writes the whole store to a file, which gets its name only once it is verified and durable. */
   saveSnapshot(path: string, options: SnapshotOptions = {}): Promise<SavedSnapshot> {
     const warn = (fields: object, message: string): void => this.#log.warn(fields, message)
-    return saveSnapshot({ caller: this.#caller, warn }, path, options)
+    return saveSnapshot({ rpc: this.#rpc, warn }, path, options)
   }
 
   /**
@@ -168,7 +163,7 @@ export class EmbeddedMember extends Cluster {
    * If the cluster rejects the removal, the member keeps running.
    */
   async leave(options: CallOptions = {}): Promise<void> {
-    checkOptions('leave', options, CALL_KINDS)
+    checkOptions('leave', options, CALL_VALIDATORS)
     this.#leaving ??= this.#leave(options).catch((error: unknown) => {
       this.#leaving = undefined
       this.locks.resume()
@@ -179,9 +174,9 @@ export class EmbeddedMember extends Cluster {
   }
 
   /** @internal */
-  protected override remove(id: string, deadline: Deadline): Promise<void> {
+  protected override remove(id: string, timeout: CallTimeout): Promise<void> {
     const isOwn = id === this.#state?.status.memberId
-    return isOwn ? this.leave(deadline.call) : super.remove(id, deadline)
+    return isOwn ? this.leave(timeout.call) : super.remove(id, timeout)
   }
 
   /**
@@ -216,27 +211,27 @@ export class EmbeddedMember extends Cluster {
 
   async #leave(options: CallOptions): Promise<void> {
     const { joinAccount: account, credentials, dependencies = SYSTEM_DEPENDENCIES } = this.#host
-    const caller = new Caller(withLogin(this.#channel, account, dependencies), dependencies)
-    const deadline = new Deadline(caller, options)
+    const rpc = new RpcClient(withLogin(this.#channel, account, dependencies), dependencies)
+    const timeout = new CallTimeout(rpc, options)
     try {
-      const members = await listMembers(caller, deadline.call)
+      const members = await listMembers(rpc, timeout.call)
       const id = idToRemove(members, this.#state?.status.memberId ?? this.name)
       // Locks are released first, because a removed member cannot forward lease revocations.
       await Promise.all([this.locks.suspend(), this.registration.suspend()])
       if (this.#state?.status.role === 'leader') {
         const move = { to: undefined, access: () => ({ account, credentials: credentials() }) }
-        const timeoutMs = Math.min(LEAVE_STEP_MS, deadline.leftMs / 2)
+        const timeoutMs = Math.min(LEAVE_STEP_MS, timeout.leftMs / 2)
         // The transfer only spares the others an election.
-        await moveLeader(caller, move, new Deadline(caller, { ...options, timeoutMs })).catch(
+        await moveLeader(rpc, move, new CallTimeout(rpc, { ...options, timeoutMs })).catch(
           (err: unknown) => this.#log.warn({ err }, 'leadership transfer failed'),
         )
       }
-      await removeById(caller, id, deadline)
+      await removeById(rpc, id, timeout)
     } catch (error) {
       if (!this.#hasLeft) throw error
     }
     // The member marks its data directory as removed, and then stops by itself.
-    await caller.pause(LEAVE_STEP_MS, this.locks.closed)
+    await rpc.pause(LEAVE_STEP_MS, this.locks.closed)
     await this.close()
   }
 

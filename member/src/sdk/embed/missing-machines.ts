@@ -4,7 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import { prefixEnd } from '../../../../lib/bytes.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import { MACHINES_PREFIX } from '../machine/layout.ts'
 import { RANGE } from '../../client/methods.ts'
 import { newRangeRequest } from '../../wire/kv.gen.ts'
@@ -25,14 +25,14 @@ export interface MissingMachineListener {
 }
 
 export class MissingMachines {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #listener: MissingMachineListener
   readonly #stopping = new AbortController()
   /** The machines that the program has opened, or that were already reported as missing. */
   readonly #settled = new Set<string>()
 
-  constructor(caller: Caller, listener: MissingMachineListener) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, listener: MissingMachineListener) {
+    this.#rpc = rpc
     this.#listener = listener
   }
 
@@ -44,7 +44,7 @@ export class MissingMachines {
   async run(): Promise<void> {
     const { signal } = this.#stopping
     for (;;) {
-      await this.#caller.pause(SCAN_INTERVAL_MS, signal)
+      await this.#rpc.pause(SCAN_INTERVAL_MS, signal)
       if (signal.aborted) return
       if (!this.#listener.isInterested()) continue
       for (const name of await this.#scan(signal)) {
@@ -61,7 +61,7 @@ export class MissingMachines {
 
   async #scan(signal: AbortSignal): Promise<readonly string[]> {
     try {
-      return await machineNames(this.#caller, signal)
+      return await machineNames(this.#rpc, signal)
     } catch (error) {
       if (!signal.aborted) this.#listener.scanFailed(error)
       return []
@@ -70,12 +70,12 @@ export class MissingMachines {
 }
 
 /** Reads the first key of each machine from this member's own state, and skips the others. */
-async function machineNames(caller: Caller, signal: AbortSignal): Promise<readonly string[]> {
+async function machineNames(rpc: RpcClient, signal: AbortSignal): Promise<readonly string[]> {
   const names: string[] = []
   let key: Uint8Array = Buffer.from(MACHINES_PREFIX)
   const rest = { rangeEnd: prefixEnd(key), limit: 1n, keysOnly: true, serializable: true }
   for (let requestCount = 0; requestCount < NAMES_MAX; requestCount++) {
-    const { kvs } = await caller.call(RANGE, newRangeRequest({ key, ...rest }), { signal })
+    const { kvs } = await rpc.call(RANGE, newRangeRequest({ key, ...rest }), { signal })
     const first = kvs[0]?.key
     if (first === undefined) break
     const [, name, part] = MACHINE_KEY.exec(Buffer.from(first).toString()) ?? []

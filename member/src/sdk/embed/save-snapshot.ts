@@ -5,13 +5,20 @@ import { statSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { randomId } from '../../../../lib/prng.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { errorOf } from '../../client/failures.ts'
 import { Alarm } from '../machine/pacing.ts'
 import { listMembers } from '../membership.ts'
 import { SNAPSHOT_PATH } from '../../client/methods.ts'
-import { CALL_KINDS, checkArgument, checkOptions, FLAG, type Kinds, NAME } from '../options.ts'
+import {
+  CALL_VALIDATORS,
+  checkArgument,
+  checkOptions,
+  FLAG,
+  type Validators,
+  NAME,
+} from '../options.ts'
 import { CODES, type Status } from '../../net/grpc/status.ts'
 import { DiskFileSystem } from '../../store/wal/disk.ts'
 import { savePortableSnapshot } from '../../store/wal/portable-snapshot.ts'
@@ -36,15 +43,19 @@ export interface SavedSnapshot {
   readonly digest: string
 }
 
-const SNAPSHOT_KINDS: Kinds<SnapshotOptions> = { overwrite: FLAG, isLocal: FLAG, ...CALL_KINDS }
+const SNAPSHOT_VALIDATORS: Validators<SnapshotOptions> = {
+  overwrite: FLAG,
+  isLocal: FLAG,
+  ...CALL_VALIDATORS,
+}
 
 export async function saveSnapshot(
-  member: { readonly caller: Caller; readonly warn: (fields: object, message: string) => void },
+  member: { readonly rpc: RpcClient; readonly warn: (fields: object, message: string) => void },
   givenPath: string,
   options: SnapshotOptions,
 ): Promise<SavedSnapshot> {
   checkArgument('saveSnapshot', 'path', givenPath, NAME)
-  checkOptions('saveSnapshot', options, SNAPSHOT_KINDS)
+  checkOptions('saveSnapshot', options, SNAPSHOT_VALIDATORS)
   const path = resolve(givenPath)
   const replaces = options.overwrite === true
   const problem = problemOf(path, replaces)
@@ -53,7 +64,7 @@ export async function saveSnapshot(
     throw new RaftbaseError('INVALID_ARGUMENT', `${path} ${problem}`, { details })
   }
   // After a linearizable read, the member has applied every acknowledged write.
-  if (options.isLocal !== true) await listMembers(member.caller, options)
+  if (options.isLocal !== true) await listMembers(member.rpc, options)
   const timeoutMs = options.isLocal === true ? options.timeoutMs : undefined
   const temporary = `${path}.${randomId()}.part`
   const { bytes, digest } = await savePortableSnapshot({
@@ -61,7 +72,7 @@ export async function saveSnapshot(
     path,
     temporary,
     replaces,
-    chunks: chunksOf(member.caller, { signal: options.signal, timeoutMs }),
+    chunks: chunksOf(member.rpc, { signal: options.signal, timeoutMs }),
     onLeftover: (err) => member.warn({ err, file: temporary }, 'partial snapshot not deleted'),
   })
   return { path, bytes, digest }
@@ -80,7 +91,7 @@ function problemOf(path: string, replaces: boolean): string | undefined {
 }
 
 async function* chunksOf(
-  caller: Caller,
+  rpc: RpcClient,
   { signal, timeoutMs = Infinity }: CallOptions,
 ): AsyncGenerator<Uint8Array> {
   const messages: Uint8Array[] = []
@@ -88,12 +99,12 @@ async function* chunksOf(
   let arrived = Promise.withResolvers<void>()
   const wake = (): void => arrived.resolve()
   let isLate = false
-  const deadline = new Alarm(caller, () => {
+  const deadline = new Alarm(rpc, () => {
     isLate = true
     wake()
   })
-  deadline.set(caller.clock.monotonicMs() + timeoutMs)
-  const call = caller.listen(SNAPSHOT_PATH, new Uint8Array(0), {
+  deadline.set(rpc.clock.monotonicMs() + timeoutMs)
+  const call = rpc.listen(SNAPSHOT_PATH, new Uint8Array(0), {
     message: (bytes) => {
       deadline.clear()
       messages.push(bytes)

@@ -5,7 +5,7 @@ import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import { type JoinOptions, urlsOf } from '../connect.ts'
 import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
 import { accountOf, type LoginOptions } from '../login-options.ts'
-import { CALL_KINDS, checkArgument, FLAG } from '../options.ts'
+import { CALL_VALIDATORS, checkArgument, FLAG } from '../options.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { warner } from '../warnings.ts'
 import {
@@ -72,7 +72,7 @@ export async function start(
 ): Promise<EmbeddedMember> {
   const { logger, signal, user, password, join: givenJoin, standalone, ...given } = options
   const account = accountOf('startMember', { user, password })
-  if (signal !== undefined) checkArgument('startMember', 'signal', signal, CALL_KINDS.signal)
+  if (signal !== undefined) checkArgument('startMember', 'signal', signal, CALL_VALIDATORS.signal)
   if (standalone !== undefined) checkArgument('startMember', 'standalone', standalone, FLAG)
   signal?.throwIfAborted()
   if (logger !== undefined) mustLog(logger)

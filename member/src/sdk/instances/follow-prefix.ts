@@ -2,7 +2,7 @@
 // the copy always equals a state that the store had.
 
 import { hasCode } from '../../../../lib/errors.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import { isTransient } from '../../client/failures.ts'
 import { EventType, type KeyValue } from '../../wire/mvcc.gen.ts'
 import { rangeOf } from '../changes.ts'
@@ -27,21 +27,21 @@ export interface PrefixCopy {
 
 /** Outlasts outages and compactions. Rejects with any other error, or with the signal's reason. */
 export async function followPrefix(
-  caller: Caller,
+  rpc: RpcClient,
   { prefix, signal }: { readonly prefix: string; readonly signal: AbortSignal },
   copy: PrefixCopy,
 ): Promise<never> {
   for (;;) {
     let stream: WatchStream | undefined
     try {
-      const { kvs, revision } = await readAll(caller, { prefix, signal }, copy)
+      const { kvs, revision } = await readAll(rpc, { prefix, signal }, copy)
       signal.throwIfAborted()
       copy.clear()
       for (const kv of kvs) copy.put(new Entry(kv))
       copy.reached(revision)
       const { promise, reject } = Promise.withResolvers<never>()
       const range = { ...rangeOf({ prefix }), since: revision, isSinceRead: true }
-      stream = new WatchStream(caller, range, {
+      stream = new WatchStream(rpc, range, {
         started: () => copy.watching?.(true),
         interrupted: () => copy.watching?.(false),
         failed: reject,
@@ -58,19 +58,19 @@ export async function followPrefix(
     } catch (error) {
       signal.throwIfAborted()
       const mayRetry = hasCode(error, 'REVISION_COMPACTED') || isTransient(error)
-      if (!mayRetry || caller.isClosed) throw error
+      if (!mayRetry || rpc.isClosed) throw error
     } finally {
       stream?.close()
     }
     copy.watching?.(false)
-    await caller.pause(RELOAD_PAUSE_MS, signal)
+    await rpc.pause(RELOAD_PAUSE_MS, signal)
   }
 }
 
-async function readAll(caller: Caller, options: ListOptions, copy: PrefixCopy) {
+async function readAll(rpc: RpcClient, options: ListOptions, copy: PrefixCopy) {
   const kvs: KeyValue[] = []
   let revision: number | undefined
-  for await (const page of new Keys(caller).pages(options)) {
+  for await (const page of new Keys(rpc).pages(options)) {
     revision ??= page.header?.revision
     kvs.push(...page.kvs)
     copy.loading?.(kvs)

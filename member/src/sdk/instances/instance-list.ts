@@ -5,7 +5,7 @@ import {
   type InstanceRecord,
   parseInstanceRecord,
 } from '../../wire/instance-record.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import type { Entry, Json } from '../entry.ts'
 import { Keys } from '../keys.ts'
@@ -39,39 +39,39 @@ export function instanceOf(record: InstanceRecord, ownId: string | undefined): I
 }
 
 export async function listInstances(
-  caller: Caller,
+  rpc: RpcClient,
   self: Registration,
   options: CallOptions,
 ): Promise<Instance[]> {
   const timeoutMs = await self.waitForFirstAttempt(options)
   const records = new Records()
   const listing = { prefix: INSTANCE_PREFIX, signal: options.signal, timeoutMs }
-  for await (const entry of new Keys(caller).list(listing)) records.put(entry)
+  for await (const entry of new Keys(rpc).list(listing)) records.put(entry)
   return records.list(self.id)
 }
 
 /** A reader that is slow skips to the newest list, so nothing queues. */
 export function watchInstances(
-  caller: Caller,
+  rpc: RpcClient,
   self: Registration,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Instance[], void, void> {
-  return followInstances(caller, self, signal, ownCloseOf(caller))
+  return followInstances(rpc, self, signal, ownCloseOf(rpc))
 }
 
 async function* followInstances(
-  caller: Caller,
+  rpc: RpcClient,
   self: Registration,
   signal: AbortSignal | undefined,
   isOwnClose: (error: unknown) => boolean,
 ): AsyncGenerator<Instance[], void, void> {
   const ended = new AbortController()
   abortWith(ended, signal)
-  const changed = new Wakeup(caller)
+  const changed = new Wakeup(rpc)
   const records = new Records(() => changed.notify())
   try {
     await self.waitForFirstAttempt({ signal })
-    followPrefix(caller, { prefix: INSTANCE_PREFIX, signal: ended.signal }, records).catch(
+    followPrefix(rpc, { prefix: INSTANCE_PREFIX, signal: ended.signal }, records).catch(
       (error: unknown) => ended.abort(error),
     )
     let last: string | undefined

@@ -3,8 +3,8 @@
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Value } from '../entry.ts'
 import { jsonText } from '../json-value.ts'
-import { HOLD_KINDS } from '../locks.ts'
-import { checkArgument, checkOptions, type Kind, type Kinds } from '../options.ts'
+import { HOLD_VALIDATORS } from '../locks.ts'
+import { checkArgument, checkOptions, type Validator, type Validators } from '../options.ts'
 
 /** Every instance receives the records of all others, so they have to be small. */
 const DATA_BYTES_MAX = 8192
@@ -27,19 +27,19 @@ export interface InstanceOptions {
   readonly ttlSeconds?: number | undefined
 }
 
-const TEXT: Kind = {
+const TEXT: Validator = {
   accepted: `text of 1 to ${TEXT_LENGTH_MAX} characters`,
   isValid: (value) => typeof value === 'string' && value !== '' && value.length <= TEXT_LENGTH_MAX,
 }
 
-export const INSTANCE_KINDS: Kinds<InstanceOptions> = {
+export const INSTANCE_VALIDATORS: Validators<InstanceOptions> = {
   name: TEXT,
   address: TEXT,
   data: { accepted: 'a JSON value', isValid: () => true },
-  ttlSeconds: HOLD_KINDS.ttlSeconds,
+  ttlSeconds: HOLD_VALIDATORS.ttlSeconds,
 }
 
-export const INSTANCE: Kind = {
+export const INSTANCE: Validator = {
   accepted: 'true, false or { name, address, data, ttlSeconds }',
   isValid: (value) => typeof value === 'boolean' || (typeof value === 'object' && value !== null),
 }
@@ -52,7 +52,7 @@ export function readInstanceOption(
   if (instance === undefined || instance === false) return undefined
   checkArgument(call, 'instance', instance, INSTANCE)
   if (instance === true) return {}
-  checkOptions(`${call}'s instance`, instance, INSTANCE_KINDS)
+  checkOptions(`${call}'s instance`, instance, INSTANCE_VALIDATORS)
   return { ...instance, data: copyOfData(instance.data) }
 }
 

@@ -3,7 +3,7 @@
 
 import { INSTANCE_PREFIX, type InstanceRecord } from '../../wire/instance-record.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { type Caller, closedError, TIMEOUT_MS } from '../../client/caller.ts'
+import { type RpcClient, closedError, TIMEOUT_MS } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { PUT, RANGE } from '../../client/methods.ts'
 import { newPutRequest, newRangeRequest } from '../../wire/kv.gen.ts'
@@ -40,7 +40,7 @@ export interface LeaseUser {
 }
 
 export class Registration {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   #defaults: Pick<InstanceRecord, 'name' | 'kind'>
   readonly #changed: Wakeup
   readonly users = new Set<LeaseUser>()
@@ -64,10 +64,10 @@ export class Registration {
   /** The error with which the cluster has refused the latest attempt. */
   #refusal: { readonly error: unknown } | undefined
 
-  constructor(caller: Caller, defaults: Pick<InstanceRecord, 'name' | 'kind'>) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, defaults: Pick<InstanceRecord, 'name' | 'kind'>) {
+    this.#rpc = rpc
     this.#defaults = defaults
-    this.#changed = new Wakeup(caller)
+    this.#changed = new Wakeup(rpc)
   }
 
   get id(): string | undefined {
@@ -88,7 +88,7 @@ export class Registration {
   }
 
   get isClosed(): boolean {
-    return this.#isClosed || this.#caller.isClosed
+    return this.#isClosed || this.#rpc.isClosed
   }
 
   get hasLease(): boolean {
@@ -105,24 +105,24 @@ export class Registration {
   async register(options: InstanceOptions, call: CallOptions): Promise<InstanceRecord> {
     const { signal, timeoutMs = TIMEOUT_MS } = call
     signal?.throwIfAborted()
-    if (this.isClosed) throw closedError(this.#caller.failure)
+    if (this.isClosed) throw closedError(this.#rpc.failure)
     const earlier = this.#refusal
     this.#update(options)
     const isRefused = (): boolean => this.#refusal !== undefined && this.#refusal !== earlier
     const version = this.#version
     const isOver = (): boolean => this.#storedVersion >= version || isRefused() || this.isClosed
     await this.#changed.until(isOver, signal, timeoutMs)
-    if (this.isClosed) throw closedError(this.#caller.failure)
+    if (this.isClosed) throw closedError(this.#rpc.failure)
     if (this.#storedVersion >= version) return this.#record!
     signal?.throwIfAborted()
     if (isRefused()) throw this.#refusal!.error
     const message = 'the instance was not registered in time, and keeps trying'
-    throw this.#caller.timeoutError(message, 'OUTCOME_UNKNOWN')
+    throw this.#rpc.timeoutError(message, 'OUTCOME_UNKNOWN')
   }
 
   /** Lets a program that has just started find itself in the list. Returns the time that is left. */
   async waitForFirstAttempt({ signal, timeoutMs = TIMEOUT_MS }: CallOptions): Promise<number> {
-    const { clock } = this.#caller
+    const { clock } = this.#rpc
     const begunMs = clock.monotonicMs()
     await this.#changed.until(
       () => this.#running === undefined || this.#hasTried,
@@ -185,8 +185,8 @@ export class Registration {
       throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'ttlSeconds' } })
     }
     this.#ttlSeconds = ttlSeconds ?? this.#ttlSeconds
-    const startedAtMs = Math.floor(this.#caller.clock.wallMs())
-    const before = this.#record ?? { id: this.#caller.newId(), ...this.#defaults, startedAtMs }
+    const startedAtMs = Math.floor(this.#rpc.clock.wallMs())
+    const before = this.#record ?? { id: this.#rpc.newId(), ...this.#defaults, startedAtMs }
     const {
       name = before.name,
       address = before.address ?? defaultAddress(),
@@ -211,15 +211,15 @@ export class Registration {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
-    const caller = this.#caller
-    const begunMs = caller.clock.monotonicMs()
-    while (!signal.aborted && !caller.isClosed) {
+    const rpc = this.#rpc
+    const begunMs = rpc.clock.monotonicMs()
+    while (!signal.aborted && !rpc.isClosed) {
       let pauseMs = RETRY_MS
       try {
         await this.#holdLease(signal)
       } catch (error) {
         if (signal.aborted) break
-        const mayBeBootstrapping = caller.clock.monotonicMs() - begunMs < BOOTSTRAP_WAIT_MS
+        const mayBeBootstrapping = rpc.clock.monotonicMs() - begunMs < BOOTSTRAP_WAIT_MS
         if (this.#isRefusal(error, mayBeBootstrapping)) pauseMs = REFUSAL_RETRY_MS
       }
       if (pauseMs === REFUSAL_RETRY_MS && !this.#isPersistent) {
@@ -236,7 +236,7 @@ export class Registration {
   async #holdLease(running: AbortSignal): Promise<void> {
     const ended = new AbortController()
     const { signal } = ended
-    const [previous, lease] = [this.#lease, new Lease(this.#caller, this.#ttlSeconds)]
+    const [previous, lease] = [this.#lease, new Lease(this.#rpc, this.#ttlSeconds)]
     const release = (): void => lease.lose({ reason: 'released' })
     lease.onLost = () => ended.abort()
     running.addEventListener('abort', release)
@@ -276,7 +276,7 @@ export class Registration {
       await this.#changed.until(isOutdated, signal, 1000 * this.#ttlSeconds)
       try {
         if (!isOutdated()) {
-          const { kvs } = await this.#caller.call(RANGE, request, { signal })
+          const { kvs } = await this.#rpc.call(RANGE, request, { signal })
           if (kvs[0]?.lease === leaseId) continue
         }
         await this.#store(leaseId, signal)
@@ -291,7 +291,7 @@ export class Registration {
   async #store(lease: bigint, signal: AbortSignal): Promise<void> {
     const [record, version] = [this.#record, this.#version]
     const put = newPutRequest({ key: this.#key, value: Buffer.from(JSON.stringify(record)), lease })
-    await this.#caller.call(RECORD_PUT, put, { signal })
+    await this.#rpc.call(RECORD_PUT, put, { signal })
     this.#storedVersion = version
     this.#refusal = undefined
     this.#hasTried = true
@@ -303,7 +303,7 @@ export class Registration {
 
   /** Returns false for an outage. The first refusal after a success is reported. */
   #isRefusal(error: unknown, mayBeBootstrapping = false): boolean {
-    if (this.#caller.isClosed || shouldKeepWaiting(error, mayBeBootstrapping)) return false
+    if (this.#rpc.isClosed || shouldKeepWaiting(error, mayBeBootstrapping)) return false
     if (this.#isPersistent && this.#refusal === undefined) warnOfRefusal(error)
     this.#refusal = { error }
     this.#hasTried = true

@@ -1,14 +1,14 @@
 // Lets loops wait for the next change of some state. It keeps nothing of a wait that has ended.
 
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import { abortWith, longPause } from '../signals.ts'
 
 export class Wakeup {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #waits = new Set<AbortController>()
 
-  constructor(caller: Caller) {
-    this.#caller = caller
+  constructor(rpc: RpcClient) {
+    this.#rpc = rpc
   }
 
   get waitingCount(): number {
@@ -25,7 +25,7 @@ export class Wakeup {
     const wait = new AbortController()
     abortWith(wait, signal)
     this.#waits.add(wait)
-    await longPause(this.#caller, timeoutMs, wait.signal)
+    await longPause(this.#rpc, timeoutMs, wait.signal)
     this.#waits.delete(wait)
     wait.abort(null)
   }
@@ -36,7 +36,7 @@ export class Wakeup {
     signal: AbortSignal | undefined,
     timeoutMs = Infinity,
   ): Promise<boolean> {
-    const { clock } = this.#caller
+    const { clock } = this.#rpc
     const deadlineMs = clock.monotonicMs() + timeoutMs
     while (!isMet()) {
       const leftMs = deadlineMs - clock.monotonicMs()

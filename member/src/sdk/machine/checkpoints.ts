@@ -72,7 +72,7 @@ export class Checkpoints {
 
   constructor(options: CheckpointsOptions) {
     this.#options = options
-    this.#old = new OldSnapshots(options.keys, options.storage, options.caller.clock)
+    this.#old = new OldSnapshots(options.keys, options.storage, options.rpc.clock)
   }
 
   get isDue(): boolean {
@@ -84,18 +84,18 @@ export class Checkpoints {
 
   /** True if commands must wait for a snapshot. This backpressure bounds the log. */
   get isOverdue(): boolean {
-    const { uncoveredBytes, format } = this.#options.follower.ledger
+    const { uncoveredBytes, format } = this.#options.follower.storedLog
     return format === 2 && uncoveredBytes >= 1.5 * this.#logBytesMax + LOG_BYTES_MIN
   }
 
   /** The remaining time to wait for the snapshot of the last checkpoint, or 0. */
   get awaitedMs(): number {
     if (this.lastIndex <= this.storedIndex) return 0
-    return Math.max(0, this.#awaitedUntilMs - this.#options.caller.clock.monotonicMs())
+    return Math.max(0, this.#awaitedUntilMs - this.#options.rpc.clock.monotonicMs())
   }
 
   get storedIndex(): number {
-    return this.#options.follower.ledger.head?.index ?? 0
+    return this.#options.follower.storedLog.head?.index ?? 0
   }
 
   get quietMs(): number {
@@ -103,7 +103,7 @@ export class Checkpoints {
   }
 
   get #stateBytes(): number {
-    return this.#options.follower.ledger.head?.bytes ?? 0
+    return this.#options.follower.storedLog.head?.bytes ?? 0
   }
 
   get #logBytesMax(): number {
@@ -114,9 +114,9 @@ export class Checkpoints {
    * Records a failed snapshot. The machine keeps running, because the next snapshot replaces it.
    */
   failed(error: unknown): void {
-    const { signal, caller, onFailure } = this.#options
+    const { signal, rpc, onFailure } = this.#options
     // A failed condition only means that another program's snapshot has come first.
-    if (signal.aborted || caller.isClosed || hasCode(error, 'CONDITION_FAILED')) return
+    if (signal.aborted || rpc.isClosed || hasCode(error, 'CONDITION_FAILED')) return
     const isNew = String(error) !== String(this.failure)
     this.failure = error
     if (isNew) onFailure?.(error)
@@ -134,7 +134,7 @@ export class Checkpoints {
     entry: LogEntry,
     { isOwn, isLive }: Record<'isOwn' | 'isLive', boolean>,
   ): Promise<void> {
-    const { replica, pacer, caller, entriesMax = OLD_SNAPSHOT_ENTRIES } = this.#options
+    const { replica, pacer, rpc, entriesMax = OLD_SNAPSHOT_ENTRIES } = this.#options
     if (isOwn) this.#appended(entry.bytes)
     if (entry.header === undefined) {
       if (++this.#oldCount % entriesMax !== 0 || !isOwn) return
@@ -150,7 +150,7 @@ export class Checkpoints {
     const { index, commandCount } = replica
     this.lastIndex = index
     this.#sinceBytes = 0
-    const startMs = caller.clock.monotonicMs()
+    const startMs = rpc.clock.monotonicMs()
     if (isLive || isOwn) {
       this.#awaitedUntilMs = Infinity
       const blocks: Uint8Array[] = []
@@ -164,7 +164,7 @@ export class Checkpoints {
       }
     }
     // The writer may need longer to encode the state than this program did.
-    const nowMs = caller.clock.monotonicMs()
+    const nowMs = rpc.clock.monotonicMs()
     this.#awaitedUntilMs = nowMs + (nowMs - startMs) + WRITER_TIMEOUT_MS
   }
 
@@ -174,7 +174,7 @@ export class Checkpoints {
       if (key.startsWith(this.#options.storage.layout.piecesOf({ index })))
         stored.set(key, piece.value)
     }
-    this.#awaitedUntilMs = this.#options.caller.clock.monotonicMs() + WRITER_TIMEOUT_MS
+    this.#awaitedUntilMs = this.#options.rpc.clock.monotonicMs() + WRITER_TIMEOUT_MS
   }
 
   /** Throws MACHINE_DIVERGED if this program had another state at the snapshot's checkpoint. */
@@ -205,7 +205,7 @@ export class Checkpoints {
 
   /** Runs `write`. If the store is full, it frees the machine's obsolete data and retries. */
   async withFreeSpace<T>(write: () => Promise<T>): Promise<T> {
-    const { caller, signal } = this.#options
+    const { rpc, signal } = this.#options
     for (let attempt = 0; ; attempt++) {
       try {
         return await write()
@@ -214,13 +214,13 @@ export class Checkpoints {
       }
       this.#reclaiming ??= this.#reclaim().finally(() => (this.#reclaiming = undefined))
       await this.#reclaiming
-      await caller.pause(SWEEP_MS * 2 ** attempt, signal)
+      await rpc.pause(SWEEP_MS * 2 ** attempt, signal)
     }
   }
 
   async #save(head: Omit<Head, 'pieces'>, blocks: Uint8Array[], revision: number): Promise<void> {
     const { storage, follower } = this.#options
-    const stored = { after: this.storedIndex, headRevision: follower.ledger.headRevision }
+    const stored = { after: this.storedIndex, headRevision: follower.storedLog.headRevision }
     await storage.dropPieces({ ...stored, until: head.index - 1 })
     try {
       if (
@@ -240,7 +240,7 @@ export class Checkpoints {
 
   async #cleanUp(): Promise<void> {
     const { storage, follower } = this.#options
-    const { hasLeftovers, coveredRevision, format } = follower.ledger
+    const { hasLeftovers, coveredRevision, format } = follower.storedLog
     try {
       if (hasLeftovers) await this.#dropCovered(coveredRevision)
       if (format !== undefined) await storage.maybeTrimHistory()
@@ -254,7 +254,7 @@ export class Checkpoints {
 
   async #reclaim(): Promise<void> {
     const { storage, follower } = this.#options
-    const { format, oldHead, coveredRevision, headRevision } = follower.ledger
+    const { format, oldHead, coveredRevision, headRevision } = follower.storedLog
     const until = this.awaitedMs === 0 ? this.lastIndex : this.lastIndex - 1
     await storage.dropPieces({ after: this.storedIndex, until, headRevision })
     if (format === 2) await this.#dropCovered(coveredRevision)

@@ -8,8 +8,8 @@ import {
   checkOptions,
   FUNCTION,
   isWhole,
-  type Kind,
-  type Kinds,
+  type Validator,
+  type Validators,
 } from '../options.ts'
 
 /** Deterministic replacements for `Date.now`, `Math.random` and `setTimeout` inside `apply`. */
@@ -49,7 +49,7 @@ export interface MachineDefinition<State, Command, Result> {
 
 const CALL = 'machine'
 
-const SYNCHRONOUS: Kind = {
+const SYNCHRONOUS: Validator = {
   accepted: 'a synchronous function: commands are applied in a fixed order',
   isValid: (value) =>
     typeof value === 'function' &&
@@ -65,9 +65,9 @@ const NEEDED = {
   version: { accepted: 'a whole number, 1 at first', isValid: isWhole(1) },
   initial: FUNCTION,
   apply: SYNCHRONOUS,
-} as const satisfies Record<string, Kind>
+} as const satisfies Record<string, Validator>
 
-const KINDS: Kinds<MachineDefinition<never, never, never>> = {
+const VALIDATORS: Validators<MachineDefinition<never, never, never>> = {
   ...NEEDED,
   snapshot: SYNCHRONOUS,
   restore: SYNCHRONOUS,
@@ -77,7 +77,7 @@ const KINDS: Kinds<MachineDefinition<never, never, never>> = {
 export function checkDefinition<State, Command, Result>(
   definition: MachineDefinition<State, Command, Result>,
 ): void {
-  checkOptions(CALL, definition, KINDS)
+  checkOptions(CALL, definition, VALIDATORS)
   for (const name of ['name', 'version', 'initial', 'apply'] as const) {
     checkArgument(CALL, name, definition[name], NEEDED[name])
   }

@@ -3,7 +3,7 @@
 
 import { hasCode, type RaftbaseError } from '../../../../lib/errors.ts'
 import type { KeyValue } from '../../wire/mvcc.gen.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import { type Change, changesOf } from '../changes.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { isTransient } from '../../client/failures.ts'
@@ -16,7 +16,7 @@ import {
   type OldHead,
   textOf,
 } from './layout.ts'
-import { Ledger } from './ledger.ts'
+import { StoredLog } from './stored-log.ts'
 import { Waiters } from './pacing.ts'
 import type { LoadOptions, Storage } from './storage.ts'
 
@@ -28,7 +28,7 @@ const NOT_ARRIVED = 'timed out waiting for committed commands to reach this prog
 
 /** The dependencies that all parts of one machine share. */
 export interface MachineParts {
-  readonly caller: Caller
+  readonly rpc: RpcClient
   readonly keys: Keys
   readonly storage: Storage
   /** It aborts when the machine ends, with the error that calls reject with from then on. */
@@ -52,15 +52,15 @@ export class Follower {
   /** The revision of the last entry in the state. */
   #appliedRevision = 0
   readonly waiters: Waiters
-  ledger: Ledger
+  storedLog: StoredLog
   /** The number of times that a snapshot was restored in place of entries. */
   restoreCount = 0
 
   constructor(parts: MachineParts, listener: FollowerListener) {
     this.#parts = parts
     this.#listener = listener
-    this.waiters = new Waiters(parts.caller, parts.signal)
-    this.ledger = new Ledger(parts.storage.layout)
+    this.waiters = new Waiters(parts.rpc, parts.signal)
+    this.storedLog = new StoredLog(parts.storage.layout)
   }
 
   /** Resolves once everything that was committed before has been applied. */
@@ -71,73 +71,76 @@ export class Follower {
 
   /** Resolves once the state includes every command that was acknowledged to any program. */
   async catchUp(options: CallOptions): Promise<void> {
-    const { caller, storage, signal, fail } = this.#parts
-    const deadlineMs = caller.clock.monotonicMs() + (options.timeoutMs ?? Infinity)
+    const { rpc, storage, signal, fail } = this.#parts
+    const deadlineMs = rpc.clock.monotonicMs() + (options.timeoutMs ?? Infinity)
     signal.throwIfAborted()
-    const known = this.ledger.counter
-    const { revision, counter } = await storage.newest(this.ledger.format, options)
+    const known = this.storedLog.counter
+    const { revision, counter } = await storage.newest(this.storedLog.format, options)
     if (!continues(known, counter)) fail(this.#replaced())
     const leftMs =
-      options.timeoutMs === undefined ? ARRIVAL_MS : deadlineMs - caller.clock.monotonicMs()
+      options.timeoutMs === undefined ? ARRIVAL_MS : deadlineMs - rpc.clock.monotonicMs()
     if (await this.waiters.until(() => this.#seenRevision >= revision, leftMs, options.signal))
       return
-    throw caller.timeoutError(NOT_ARRIVED)
+    throw rpc.timeoutError(NOT_ARRIVED)
   }
 
   /** `revision` must be that of a put to a key of the machine. */
   async arrival(revision: number, timeoutMs: number): Promise<void> {
     const hasArrived = (): boolean => this.#seenRevision >= revision
     if (await this.waiters.until(hasArrived, Math.max(ARRIVAL_MS, timeoutMs))) return
-    throw this.#parts.caller.timeoutError(NOT_ARRIVED, 'OUTCOME_UNKNOWN')
+    throw this.#parts.rpc.timeoutError(NOT_ARRIVED, 'OUTCOME_UNKNOWN')
   }
 
   async #follow(): Promise<never> {
-    const { caller, keys, storage, signal } = this.#parts
+    const { rpc, keys, storage, signal } = this.#parts
     for (let isBehind = false; ; isBehind = true) {
       try {
         if (isBehind) await this.#load({})
         const options = { prefix: storage.layout.prefix, since: this.#seenRevision, signal }
-        for await (const change of changesOf(caller, keys, options)) await this.#take(change)
+        for await (const change of changesOf(rpc, keys, options)) await this.#take(change)
       } catch (error) {
         // A machine outlasts an outage during a read, as its watch does.
         const mayRetry = hasCode(error, 'REVISION_COMPACTED') || isTransient(error)
-        if (!mayRetry || signal.aborted || caller.isClosed) throw error
+        if (!mayRetry || signal.aborted || rpc.isClosed) throw error
       }
     }
   }
 
   async #take(change: Change): Promise<void> {
-    const { ledger } = this
+    const { storedLog } = this
     const kind = kindOfKey(change.key)
     if (kind === undefined) return
     if (change.type === 'delete') {
-      ledger.deleted(kind, change.key, change.revision)
+      storedLog.deleted(kind, change.key, change.revision)
       return
     }
-    const entry = ledger.put(kind, change.entry.raw)
+    const entry = storedLog.put(kind, change.entry.raw)
     if (entry !== undefined) await this.#apply(entry, true)
     if (kind === 'piece') this.#listener.pieceWritten(change.entry.raw)
-    if (kind === 'head') await this.#listener.headWritten(ledger.head!)
+    if (kind === 'head') await this.#listener.headWritten(storedLog.head!)
     // The counter follows these two in the same revision.
     if (kind !== 'entry' && kind !== 'marker') this.#saw(change.revision)
   }
 
   async #load(options: LoadOptions): Promise<void> {
-    const ledger = new Ledger(this.#parts.storage.layout)
+    const storedLog = new StoredLog(this.#parts.storage.layout)
     const { byKind, revision } = await this.#read(options)
-    const { pieces, log } = ledger.load(byKind)
-    const lastRevision = log.at(-1)?.modRevision ?? ledger.coveredRevision
-    if (!continues(this.ledger.counter, ledger.counter) || lastRevision < this.#appliedRevision) {
+    const { pieces, log } = storedLog.load(byKind)
+    const lastRevision = log.at(-1)?.modRevision ?? storedLog.coveredRevision
+    if (
+      !continues(this.storedLog.counter, storedLog.counter) ||
+      lastRevision < this.#appliedRevision
+    ) {
       throw this.#replaced()
     }
-    this.ledger = ledger
-    if (ledger.coveredRevision > this.#appliedRevision) {
+    this.storedLog = storedLog
+    if (storedLog.coveredRevision > this.#appliedRevision) {
       this.restoreCount++
-      await this.#listener.restore((ledger.head ?? ledger.oldHead)!, pieces)
-      this.#appliedRevision = ledger.coveredRevision
+      await this.#listener.restore((storedLog.head ?? storedLog.oldHead)!, pieces)
+      this.#appliedRevision = storedLog.coveredRevision
     }
     for (const piece of byKind.get('piece') ?? []) this.#listener.pieceWritten(piece)
-    if (ledger.head !== undefined) await this.#listener.headWritten(ledger.head)
+    if (storedLog.head !== undefined) await this.#listener.headWritten(storedLog.head)
     for (const kv of log) if (kv.modRevision > this.#appliedRevision) await this.#apply(kv, false)
     this.#saw(revision)
   }
@@ -150,7 +153,7 @@ export class Follower {
       const take = (kv: KeyValue): void => {
         const kind = kindOfKey(textOf(kv.key))
         if (kind === undefined) return
-        this.ledger.mustHaveNoLease(kv)
+        this.storedLog.mustHaveNoLease(kv)
         if (!byKind.has(kind)) byKind.set(kind, [])
         byKind.get(kind)!.push(kv)
       }
@@ -163,7 +166,7 @@ export class Follower {
   }
 
   async #apply(kv: KeyValue, isLive: boolean): Promise<void> {
-    await this.#listener.apply(this.ledger.entryOf(kv), isLive)
+    await this.#listener.apply(this.storedLog.entryOf(kv), isLive)
     this.#appliedRevision = kv.modRevision
   }
 

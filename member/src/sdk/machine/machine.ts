@@ -5,7 +5,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { type Caller, closedError } from '../../client/caller.ts'
+import { type RpcClient, closedError } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { isTransient } from '../../client/failures.ts'
 import type { Keys } from '../keys.ts'
@@ -20,7 +20,14 @@ import { type Roster, Seniority } from './seniority.ts'
 import { Storage } from './storage.ts'
 import { type AppliedCommand, type SubscribeOptions, Subscription } from './subscriptions.ts'
 import { checkDefinition, type MachineDefinition } from './definition.ts'
-import { CALL_KINDS, checkArgument, checkOptions, FLAG, FUNCTION, type Kinds } from '../options.ts'
+import {
+  CALL_VALIDATORS,
+  checkArgument,
+  checkOptions,
+  FLAG,
+  FUNCTION,
+  type Validators,
+} from '../options.ts'
 import { followsFromClose, quietAtClose } from '../own-close.ts'
 
 /** A program that could not fire a timer retries after this time. */
@@ -33,7 +40,10 @@ export interface MachineReadOptions extends CallOptions {
 }
 
 /** @internal */
-export const MACHINE_READ_KINDS: Kinds<MachineReadOptions> = { isLocal: FLAG, ...CALL_KINDS }
+export const MACHINE_READ_VALIDATORS: Validators<MachineReadOptions> = {
+  isLocal: FLAG,
+  ...CALL_VALIDATORS,
+}
 
 /** @internal The options that the member or test that opens a machine passes to it. */
 export interface MachineHost {
@@ -54,7 +64,7 @@ export class Machine<State, Command, Result> {
   readonly #host: MachineHost
   readonly #seniority: Seniority | undefined
   readonly #knownVersion: number
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #storage: Storage
   readonly #replica: Replica<State, Command, Result>
   readonly #pacer: Pacer
@@ -72,17 +82,17 @@ export class Machine<State, Command, Result> {
 
   /** @internal Resolves once everything that had been committed before has been applied. */
   static async open<State, Command, Result>(
-    caller: Caller,
+    rpc: RpcClient,
     keys: Keys,
     definition: MachineDefinition<State, Command, Result>,
     host: MachineHost = {},
     options: MachineReadOptions = {},
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
-    checkOptions('machine', options, MACHINE_READ_KINDS)
+    checkOptions('machine', options, MACHINE_READ_VALIDATORS)
     const { signal, ...load } = options
     signal?.throwIfAborted()
-    const machine = new Machine(caller, keys, definition, host)
+    const machine = new Machine(rpc, keys, definition, host)
     const onAbort = (): void => machine.#end({ error: signal?.reason })
     signal?.addEventListener('abort', onAbort)
     try {
@@ -94,7 +104,7 @@ export class Machine<State, Command, Result> {
     // The program gets its turn to subscribe before an overdue timer fires.
     machine.#mayTick = true
     machine.#scheduleTick()
-    caller.timeObserver?.addMachine({
+    rpc.timeObserver?.addMachine({
       runTimers: (untilMs, call) => machine.#runTimers(untilMs, call),
       close: () => machine.close(),
       ended: machine.#aborter.signal,
@@ -104,7 +114,7 @@ export class Machine<State, Command, Result> {
   }
 
   private constructor(
-    caller: Caller,
+    rpc: RpcClient,
     keys: Keys,
     definition: MachineDefinition<State, Command, Result>,
     host: MachineHost,
@@ -114,9 +124,9 @@ export class Machine<State, Command, Result> {
     const { signal } = this.#aborter
     // Every request in flight listens to this signal, and the proposer bounds their number.
     setMaxListeners(0, signal)
-    const storage = new Storage(caller, new Layout(definition.name), signal)
-    const parts = { caller, keys, storage, signal, fail: (error: unknown) => this.#end({ error }) }
-    const [replica, pacer] = [new Replica(definition), new Pacer(caller, signal)]
+    const storage = new Storage(rpc, new Layout(definition.name), signal)
+    const parts = { rpc, keys, storage, signal, fail: (error: unknown) => this.#end({ error }) }
+    const [replica, pacer] = [new Replica(definition), new Pacer(rpc, signal)]
     const follower = new Follower(parts, {
       restore: (head, pieces) => this.#restore(head, pieces),
       apply: (entry, isLive) => this.#apply(entry, isLive),
@@ -135,7 +145,7 @@ export class Machine<State, Command, Result> {
     this.#host = host
     this.#seniority = seniority
     this.#knownVersion = definition.version
-    this.#caller = caller
+    this.#rpc = rpc
     this.#storage = storage
     this.#replica = replica
     this.#pacer = pacer
@@ -148,10 +158,10 @@ export class Machine<State, Command, Result> {
       seniority,
       now: () => this.#now(),
     })
-    this.#timerAlarm = new Alarm(caller, () => void this.#tick())
+    this.#timerAlarm = new Alarm(rpc, () => void this.#tick())
     // If it fails, the next command sets the alarm again.
     this.#quietAlarm = new Alarm(
-      caller,
+      rpc,
       () => void this.#proposer.checkpoint().catch((error: unknown) => checkpoints.failed(error)),
     )
     // The rejection may go unhandled, because `propose` and `read` report the error too.
@@ -170,7 +180,7 @@ export class Machine<State, Command, Result> {
 
   /** How the machine is stored: 1 is the format of raftbase 0.2.0. An empty machine has none. */
   get format(): 1 | 2 | undefined {
-    return this.#follower.ledger.format
+    return this.#follower.storedLog.format
   }
 
   /** The error from storing or cleaning up after a snapshot. The next snapshot clears it. */
@@ -185,8 +195,8 @@ export class Machine<State, Command, Result> {
 
   /** Every program applies the command once. Resolves with a copy of what `apply` returns here. */
   propose(command: Command, options: CallOptions = {}): Promise<Result> {
-    return quietAtClose(this.#caller, async () => {
-      checkOptions('propose', options, CALL_KINDS)
+    return quietAtClose(this.#rpc, async () => {
+      checkOptions('propose', options, CALL_VALIDATORS)
       return (await this.#proposer.propose(commandLine(command), options)) as Result
     })
   }
@@ -197,7 +207,7 @@ export class Machine<State, Command, Result> {
    */
   async read<T>(look: (state: State) => T, options: MachineReadOptions = {}): Promise<T> {
     checkArgument('read', 'look', look, FUNCTION)
-    checkOptions('read', options, MACHINE_READ_KINDS)
+    checkOptions('read', options, MACHINE_READ_VALIDATORS)
     this.#aborter.signal.throwIfAborted()
     options.signal?.throwIfAborted()
     if (options.isLocal !== true) await this.#follower.catchUp(options)
@@ -211,7 +221,7 @@ export class Machine<State, Command, Result> {
   subscribe(
     options: SubscribeOptions = {},
   ): AsyncIterableIterator<AppliedCommand<Command, Result>> {
-    checkOptions('subscribe', options, { signal: CALL_KINDS.signal })
+    checkOptions('subscribe', options, { signal: CALL_VALIDATORS.signal })
     this.#aborter.signal.throwIfAborted()
     const { signal } = options
     const onAbort = (): void => subscription.cancel({ error: signal?.reason })
@@ -230,7 +240,7 @@ export class Machine<State, Command, Result> {
    * because the operator activates them after the rollout.
    */
   async activate(options: CallOptions = {}): Promise<void> {
-    checkOptions('activate', options, CALL_KINDS)
+    checkOptions('activate', options, CALL_VALIDATORS)
     const { deferActivation } = this.#host
     if (deferActivation === undefined) await this.activateVersion(this.#knownVersion, options)
     else if (this.#knownVersion > this.version) deferActivation()
@@ -250,9 +260,9 @@ export class Machine<State, Command, Result> {
    * LEVEL_UNSUPPORTED. It is idempotent, so every program may call it at startup.
    */
   async upgrade(options: CallOptions = {}): Promise<void> {
-    checkOptions('upgrade', options, CALL_KINDS)
+    checkOptions('upgrade', options, CALL_VALIDATORS)
     this.#aborter.signal.throwIfAborted()
-    const { clock } = this.#caller
+    const { clock } = this.#rpc
     const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? UPGRADE_MS)
     if (this.format !== 2) await this.#checkpoints.withFreeSpace(() => this.#beginFormat2(options))
     await this.#follower.catchUp(options).catch((cause: unknown) => {
@@ -260,7 +270,7 @@ export class Machine<State, Command, Result> {
       if (!isTransient(cause) || this.#aborter.signal.aborted) throw cause
       throw new RaftbaseError('OUTCOME_UNKNOWN', (cause as Error).message, { cause })
     })
-    while (this.#follower.ledger.needsOldKeys) {
+    while (this.#follower.storedLog.needsOldKeys) {
       const { waiters } = this.#follower
       let hasSettled = false
       const checkpoint = this.#proposer.checkpoint()
@@ -272,7 +282,7 @@ export class Machine<State, Command, Result> {
       const leftMs = deadlineMs - clock.monotonicMs()
       if (leftMs <= 0 || !(await waiters.until(() => hasSettled, leftMs, options.signal))) {
         const message = 'no snapshot of format 2 was stored in time'
-        throw this.#caller.timeoutError(message, 'OUTCOME_UNKNOWN')
+        throw this.#rpc.timeoutError(message, 'OUTCOME_UNKNOWN')
       }
       await checkpoint
     }
@@ -291,7 +301,7 @@ export class Machine<State, Command, Result> {
       await this.#storage.beginFormat2('always', options)
     } catch (error) {
       // Covered commands were kept only for 0.2.0 programs, and the caller says that none is left.
-      const { coveredRevision } = this.#follower.ledger
+      const { coveredRevision } = this.#follower.storedLog
       if (hasCode(error, 'NO_SPACE')) await this.#storage.dropEntries('oldEntry', coveredRevision)
       throw error
     }
@@ -335,7 +345,7 @@ export class Machine<State, Command, Result> {
       this.#seniority.applied(entry, { index: replica.index, isOwn, hasCommands })
     } else if (checkpoints.lastIndex === replica.index) this.#quietAlarm.clear()
     else if (isOwn && hasCommands && this.#quietAlarm.atMs === Infinity) {
-      this.#quietAlarm.set(this.#caller.clock.monotonicMs() + checkpoints.quietMs)
+      this.#quietAlarm.set(this.#rpc.clock.monotonicMs() + checkpoints.quietMs)
     }
   }
 
@@ -352,13 +362,13 @@ export class Machine<State, Command, Result> {
   }
 
   #now(): number {
-    const { clock } = this.#caller
+    const { clock } = this.#rpc
     return Math.floor(Math.max(clock.wallMs(), clock.monotonicMs() + this.#timeOffsetMs))
   }
 
   #scheduleTick(): void {
     const { now, nextTimerMs } = this.#replica
-    const monotonicMs = this.#caller.clock.monotonicMs()
+    const monotonicMs = this.#rpc.clock.monotonicMs()
     this.#timeOffsetMs = Math.max(this.#timeOffsetMs, now - monotonicMs)
     if (!this.#mayTick || this.#aborter.signal.aborted) return
     const delayMs = this.#seniority?.timerDelayMs ?? 0
@@ -372,7 +382,7 @@ export class Machine<State, Command, Result> {
       if (this.#replica.nextTimerMs <= this.#now()) await this.#proposer.propose('', {})
     } catch {
       // The timer stays in the state until an entry of this program or of another gets through.
-      await this.#caller.pause(TICK_RETRY_MS, this.#aborter.signal)
+      await this.#rpc.pause(TICK_RETRY_MS, this.#aborter.signal)
     }
     this.#mayTick = true
     this.#scheduleTick()
@@ -385,7 +395,7 @@ export class Machine<State, Command, Result> {
       while (this.#replica.nextTimerMs <= untilMs) await this.#proposer.propose('', options)
     } catch (error) {
       // A machine that has ended reports its error through `closed`.
-      if (this.#aborter.signal.aborted || this.#caller.isClosed) return Infinity
+      if (this.#aborter.signal.aborted || this.#rpc.isClosed) return Infinity
       throw error
     }
     this.#scheduleTick()
@@ -397,7 +407,7 @@ export class Machine<State, Command, Result> {
     this.#aborter.abort(failure?.error ?? closedError(undefined, 'the machine'))
     this.#timerAlarm.clear()
     this.#quietAlarm.clear()
-    const ending = followsFromClose(this.#caller, failure?.error) ? undefined : failure
+    const ending = followsFromClose(this.#rpc, failure?.error) ? undefined : failure
     for (const subscription of this.#subscriptions) subscription.end(ending)
     if (failure === undefined) this.#ended.resolve()
     else this.#ended.reject(failure.error)

@@ -1,7 +1,7 @@
 // Timers and waits for a state machine, and the pacing with which it shares the event loop with its
-// program. All time comes from the caller, so that a simulation can control it.
+// program. All time comes from the RPC client, so that a simulation can control it.
 
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 
 /** The machine yields to its program after this much work. */
 const SLICE_MS = 8
@@ -10,14 +10,14 @@ const DELAY_MS_MAX = 2 ** 31 - 1
 
 /** A timer that can be moved. For a very distant time it rings early. */
 export class Alarm {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #ring: () => void
   #aborter: AbortController | undefined
   /** The monotonic time at which it rings, or Infinity. */
   atMs = Infinity
 
-  constructor(caller: Caller, ring: () => void) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, ring: () => void) {
+    this.#rpc = rpc
     this.#ring = ring
   }
 
@@ -35,8 +35,8 @@ export class Alarm {
   }
 
   async #wait(signal: AbortSignal): Promise<void> {
-    const delayMs = Math.ceil(this.atMs - this.#caller.clock.monotonicMs())
-    await this.#caller.pause(Math.max(0, Math.min(delayMs, DELAY_MS_MAX)), signal)
+    const delayMs = Math.ceil(this.atMs - this.#rpc.clock.monotonicMs())
+    await this.#rpc.pause(Math.max(0, Math.min(delayMs, DELAY_MS_MAX)), signal)
     if (signal.aborted) return
     this.atMs = Infinity
     this.#ring()
@@ -45,21 +45,21 @@ export class Alarm {
 
 /** Runs work in slices. It adds up short runs, because a backlog of them never yields either. */
 export class Pacer {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #signal: AbortSignal
   #spentMs = 0
 
-  constructor(caller: Caller, signal: AbortSignal) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, signal: AbortSignal) {
+    this.#rpc = rpc
     this.#signal = signal
   }
 
   async run<T>(steps: Generator<void, T>): Promise<T> {
-    const { clock } = this.#caller
+    const { clock } = this.#rpc
     for (;;) {
       if (this.#spentMs >= SLICE_MS) {
         this.#spentMs = 0
-        await this.#caller.pause(0)
+        await this.#rpc.pause(0)
       }
       this.#signal.throwIfAborted()
       const startMs = clock.monotonicMs()
@@ -72,12 +72,12 @@ export class Pacer {
 
 /** Lets callers wait until a condition holds, at most until the machine ends. */
 export class Waiters {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #signal: AbortSignal
   readonly #waiting = new Set<() => void>()
 
-  constructor(caller: Caller, signal: AbortSignal) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, signal: AbortSignal) {
+    this.#rpc = rpc
     this.#signal = signal
     signal.addEventListener('abort', () => this.changed())
   }
@@ -91,8 +91,8 @@ export class Waiters {
     const check = (): void => {
       if (this.#signal.aborted || signal?.aborted === true || holds()) resolve()
     }
-    const alarm = new Alarm(this.#caller, resolve)
-    alarm.set(this.#caller.clock.monotonicMs() + timeoutMs)
+    const alarm = new Alarm(this.#rpc, resolve)
+    alarm.set(this.#rpc.clock.monotonicMs() + timeoutMs)
     this.#waiting.add(check)
     signal?.addEventListener('abort', check)
     await promise

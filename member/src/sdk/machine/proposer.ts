@@ -60,7 +60,7 @@ export class Proposer {
 
   constructor(options: ProposerOptions) {
     this.#options = options
-    this.#expiry = new Alarm(options.caller, () => this.#expire())
+    this.#expiry = new Alarm(options.rpc, () => this.#expire())
     options.signal.addEventListener('abort', () => {
       const reason: unknown = options.signal.reason
       for (const { reject } of this.#queue) reject(reason)
@@ -113,14 +113,14 @@ export class Proposer {
   /** Lets an empty machine begin in format 2, unless its cluster waits to be finalized. */
   async chooseFormat(): Promise<void> {
     const { follower, storage, checkpoints } = this.#options
-    if (follower.ledger.format === undefined && (await storage.maybeTrimHistory())) {
+    if (follower.storedLog.format === undefined && (await storage.maybeTrimHistory())) {
       await checkpoints.withFreeSpace(() => storage.beginFormat2('ifEmpty'))
       await follower.catchUp({})
     }
   }
 
   get #sendersMax(): number {
-    return this.#options.follower.ledger.format === 1 ? OLD_SENDERS_MAX : 1
+    return this.#options.follower.storedLog.format === 1 ? OLD_SENDERS_MAX : 1
   }
 
   #newProposal(line: string, { signal, timeoutMs = TIMEOUT_MS }: CallOptions) {
@@ -134,7 +134,7 @@ export class Proposer {
       if (this.#unsettled.size === 0) this.#expiry.clear()
       settle(value)
     }
-    const deadlineMs = this.#options.caller.clock.monotonicMs() + timeoutMs
+    const deadlineMs = this.#options.rpc.clock.monotonicMs() + timeoutMs
     const proposal: Proposal = {
       line,
       deadlineMs,
@@ -148,7 +148,7 @@ export class Proposer {
   }
 
   async #drain(): Promise<void> {
-    const { caller, signal } = this.#options
+    const { rpc, signal } = this.#options
     this.#senderCount++
     while (this.#queue.size > 0 && this.#senderCount <= this.#sendersMax) {
       try {
@@ -159,7 +159,7 @@ export class Proposer {
         this.#expire()
       } catch (error) {
         if (!hasCode(error, 'OUTCOME_UNKNOWN')) this.#lastError = error
-        if (this.#mayRetry(error)) await caller.pause(PAUSE_MS, signal)
+        if (this.#mayRetry(error)) await rpc.pause(PAUSE_MS, signal)
         else for (const { reject } of this.#queue) reject(error)
       }
     }
@@ -170,12 +170,12 @@ export class Proposer {
   async #prepare(): Promise<void> {
     const { follower, checkpoints } = this.#options
     if (!checkpoints.hasCleanedUp) await checkpoints.cleanUp()
-    if (follower.ledger.format === undefined) await this.chooseFormat()
+    if (follower.storedLog.format === undefined) await this.chooseFormat()
     while (checkpoints.isOverdue && this.#queue.size > 0) await this.checkpoint()
   }
 
   #takeBatch(): Proposal[] {
-    const linesMax = this.#options.follower.ledger.counter === undefined ? 1 : BATCH_LINES_MAX
+    const linesMax = this.#options.follower.storedLog.counter === undefined ? 1 : BATCH_LINES_MAX
     const batch: Proposal[] = []
     let length = 0
     for (const proposal of this.#queue) {
@@ -208,9 +208,9 @@ export class Proposer {
   }
 
   #encode(batch: readonly Proposal[], isCheckpoint: boolean): Append {
-    const { follower, storage, caller, checkpoints, seniority, now } = this.#options
-    const { counter, headRevision } = follower.ledger
-    const key = storage.layout.keyOf(counter === undefined ? 'oldEntry' : 'entry') + caller.newId()
+    const { follower, storage, rpc, checkpoints, seniority, now } = this.#options
+    const { counter, headRevision } = follower.storedLog
+    const key = storage.layout.keyOf(counter === undefined ? 'oldEntry' : 'entry') + rpc.newId()
     const lines = batch.map(({ line }) => line).join('\n')
     if (counter === undefined) return { key, value: Buffer.from(lines), counter, headRevision }
     const isDue = checkpoints.isDue && (seniority?.isWriter ?? true)
@@ -224,19 +224,19 @@ export class Proposer {
    * will never be written, or has no caller waiting for it.
    */
   async #write(append: Append, batch: readonly Proposal[]): Promise<number | undefined> {
-    const { storage, follower, checkpoints, caller, signal } = this.#options
+    const { storage, follower, checkpoints, rpc, signal } = this.#options
     const { restoreCount } = follower
     let { headRevision } = append
     let isInDoubt = false
     for (let waiting = batch; waiting.length > 0; waiting = this.#waitingOf(batch)) {
-      const startMs = caller.clock.monotonicMs()
+      const startMs = rpc.clock.monotonicMs()
       const untilMs = Math.min(startMs + TIMEOUT_MS, ...waiting.map((one) => one.deadlineMs))
       // A refusal would reorder the concurrent entries of format 1, so only retries are guarded.
       const isGuarded = isInDoubt || append.counter !== undefined
       const attempt: Append = { ...append, headRevision: isGuarded ? headRevision : undefined }
       try {
         const appended = await checkpoints.withFreeSpace(() =>
-          storage.append(attempt, untilMs - caller.clock.monotonicMs()),
+          storage.append(attempt, untilMs - rpc.clock.monotonicMs()),
         )
         if (appended.type === 'written') return appended.revision
         if (appended.type === 'newHead' && !isInDoubt) {
@@ -253,12 +253,12 @@ export class Proposer {
         if (!this.#mayRetry(cause)) throw error
         if (!isInDoubt) {
           this.#lastError = cause
-          // The caller has tried until the first deadline. A new entry leaves out those commands.
+          // The RPC client has tried until the first deadline. A new entry leaves out those commands.
           for (const one of waiting) if (one.deadlineMs <= untilMs + PAUSE_MS) one.reject(error)
           return undefined
         }
-        await caller.pause(PAUSE_MS, signal)
-        const nowMs = caller.clock.monotonicMs()
+        await rpc.pause(PAUSE_MS, signal)
+        const nowMs = rpc.clock.monotonicMs()
         for (const one of waiting) if (one.deadlineMs <= nowMs) one.reject(error)
       }
     }
@@ -266,12 +266,12 @@ export class Proposer {
   }
 
   async #awaitResults(key: string, revision: number): Promise<void> {
-    const { follower, caller } = this.#options
+    const { follower, rpc } = this.#options
     const batch = this.#sent.get(key)
     if (batch === undefined) return
     try {
       const deadlineMs = Math.max(...batch.map((one) => one.deadlineMs))
-      await follower.arrival(revision, deadlineMs - caller.clock.monotonicMs())
+      await follower.arrival(revision, deadlineMs - rpc.clock.monotonicMs())
       if (this.#sent.has(key)) throw skipped('has been')
     } catch (error) {
       for (const { reject } of this.claim(key) ?? []) reject(error)
@@ -279,14 +279,14 @@ export class Proposer {
   }
 
   #expire(): void {
-    const nowMs = this.#options.caller.clock.monotonicMs()
+    const nowMs = this.#options.rpc.clock.monotonicMs()
     let nextMs = Infinity
     for (const { deadlineMs, reject } of this.#queue) {
       if (deadlineMs > nowMs) nextMs = Math.min(nextMs, deadlineMs)
       else
         reject(
           this.#lastError ??
-            this.#options.caller.timeoutError('the command could not be sent in time'),
+            this.#options.rpc.timeoutError('the command could not be sent in time'),
         )
     }
     this.#expiry.set(nextMs)
@@ -297,7 +297,7 @@ export class Proposer {
   }
 
   #mayRetry(error: unknown): boolean {
-    return isTransient(error) && !this.#options.caller.isClosed && !this.#options.signal.aborted
+    return isTransient(error) && !this.#options.rpc.isClosed && !this.#options.signal.aborted
   }
 }
 

@@ -10,7 +10,7 @@ import { type Prng, SeededPrng } from '../../../../lib/prng.ts'
 import type { Json } from '../entry.ts'
 import { jsonText } from '../json-value.ts'
 import { isPromise, type MachineContext, type MachineDefinition } from './definition.ts'
-import { checkArgument, type Kind, NAME } from '../options.ts'
+import { checkArgument, type Validator, NAME } from '../options.ts'
 import { copyValue, encodeState, findNonJson } from './state-codec/state-codec.ts'
 import { decodePart } from './encoded-state.ts'
 import { detach } from './isolation.ts'
@@ -19,7 +19,7 @@ import { type Timer, TimerQueue } from './timer-queue.ts'
 
 /** More timers than this wait for the next entry. */
 const FIRED_PER_ENTRY_MAX = 1000
-const DELAY: Kind = { accepted: 'a finite number of milliseconds', isValid: Number.isFinite }
+const DELAY: Validator = { accepted: 'a finite number of milliseconds', isValid: Number.isFinite }
 
 /** The result of one line of an entry, or of one timer. `value` may still be part of the state. */
 export interface Outcome {

@@ -70,7 +70,7 @@ export class Seniority {
   /** A client leaves a due timer to the voters and to more senior clients for this long. */
   get timerDelayMs(): number {
     const { roster, follower } = this.#options
-    if (roster.voters !== undefined || this.isWriter || follower.ledger.format !== 2) return 0
+    if (roster.voters !== undefined || this.isWriter || follower.storedLog.format !== 2) return 0
     return TURN_MS / Math.log2(2 + this.#juniorClientCount)
   }
 
@@ -103,7 +103,7 @@ export class Seniority {
 
   /** Resolves with false if another program has requested a checkpoint meanwhile. */
   async waitForTurn(): Promise<boolean> {
-    const { checkpoints, follower, caller } = this.#options
+    const { checkpoints, follower, rpc } = this.#options
     const { lastIndex, storedIndex } = checkpoints
     const isTaken = (): boolean =>
       checkpoints.lastIndex > lastIndex || checkpoints.storedIndex > storedIndex
@@ -113,10 +113,10 @@ export class Seniority {
     let hasWaitedAgain = false
     while (!isOver()) {
       if (await follower.waiters.until(isOver, this.#turnMs)) break
-      const startMs = caller.clock.monotonicMs()
+      const startMs = rpc.clock.monotonicMs()
       await follower.catchUp({})
       // A slow read suggests an outage, in which no senior could act. That turn is repeated once.
-      hasWaitedAgain = !hasWaitedAgain && caller.clock.monotonicMs() - startMs > RETRY_MS
+      hasWaitedAgain = !hasWaitedAgain && rpc.clock.monotonicMs() - startMs > RETRY_MS
       if (!hasWaitedAgain) turns++
     }
     return !isTaken()
@@ -124,14 +124,14 @@ export class Seniority {
 
   /** Requests the checkpoints that any program needs, until the machine ends. It never rejects. */
   async run(proposer: Pick<Proposer, 'chooseFormat' | 'propose' | 'checkpoint'>): Promise<void> {
-    const { caller, signal, checkpoints, follower, roster } = this.#options
+    const { rpc, signal, checkpoints, follower, roster } = this.#options
     let backoffMs = RETRY_MS
-    while (!signal.aborted && !caller.isClosed) {
+    while (!signal.aborted && !rpc.isClosed) {
       try {
         await proposer.chooseFormat()
-        if (follower.ledger.format !== 2) {
+        if (follower.storedLog.format !== 2) {
           this.#waiveComparison()
-          await follower.waiters.until(() => follower.ledger.format === 2, Infinity)
+          await follower.waiters.until(() => follower.storedLog.format === 2, Infinity)
         }
         if (this.#mustAnnounce) {
           const mark = roster.voters === undefined ? ',"isClient":true' : ''
@@ -149,7 +149,7 @@ export class Seniority {
           if (!signal.aborted) this.#waiveComparison()
           backoffMs = Math.min(2 * backoffMs, RETRY_MS_MAX)
         }
-        await caller.pause(isPermanent ? backoffMs : RETRY_MS, signal)
+        await rpc.pause(isPermanent ? backoffMs : RETRY_MS, signal)
       }
     }
   }

@@ -20,7 +20,7 @@ import {
 } from '../../wire/kv.gen.ts'
 import { TRIM_HISTORY } from '../trim-history.ts'
 import type { KeyValue } from '../../wire/mvcc.gen.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { heldBy, unchanged } from '../compares.ts'
 import { RANGE, TXN } from '../../client/methods.ts'
@@ -72,16 +72,16 @@ interface SaveOptions {
 
 export class Storage {
   readonly layout: Layout
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   /** Its signal ends every request in the background together with the machine. */
   readonly #background: CallOptions
   /** These two shrink if the members' limits for a request are below the defaults. */
   #pieceBytes = PIECE_BYTES
   #deletesMax = DELETES_MAX
 
-  constructor(caller: Caller, layout: Layout, signal: AbortSignal) {
+  constructor(rpc: RpcClient, layout: Layout, signal: AbortSignal) {
     this.layout = layout
-    this.#caller = caller
+    this.#rpc = rpc
     this.#background = { signal }
   }
 
@@ -99,7 +99,7 @@ export class Storage {
     if (counter !== undefined) success.push(put(counterKey, counter.value))
     const failure = [key, head, counterKey].map((one) => find({ key: Buffer.from(one) }))
     const options = { ...this.#background, timeoutMs }
-    const response = await this.#caller.call(TXN, { compare, success, failure }, options)
+    const response = await this.#rpc.call(TXN, { compare, success, failure }, options)
     if (response.succeeded) return { type: 'written', revision: response.header?.revision ?? 0 }
     const [own, newHead, newCounter] = foundBy(response)
     if (own !== undefined) return { type: 'written', revision: own.createRevision }
@@ -138,7 +138,7 @@ export class Storage {
         find({ key: Buffer.from(this.layout.keyOf('oldHead')) }),
       )
     }
-    const found = foundBy(await this.#caller.call(READ_TXN, newTxnRequest({ success }), options))
+    const found = foundBy(await this.#rpc.call(READ_TXN, newTxnRequest({ success }), options))
     return { revision: Math.max(...found.map((kv) => kv?.modRevision ?? 0)), counter: found[0] }
   }
 
@@ -152,7 +152,7 @@ export class Storage {
       limit: BigInt(PAGE_KEYS_FIRST),
       serializable,
     })
-    const { kvs, more, header } = await this.#caller.call(RANGE, query, call)
+    const { kvs, more, header } = await this.#rpc.call(RANGE, query, call)
     const revision = header?.revision ?? 0
     for (const kv of kvs) take(kv)
     if (!more) return revision
@@ -253,7 +253,7 @@ export class Storage {
   /** Returns false if the cluster waits for its upgrade to feature level 2. */
   async maybeTrimHistory(): Promise<boolean> {
     try {
-      await this.#caller.call(TRIM_HISTORY, { name: this.layout.name }, this.#background)
+      await this.#rpc.call(TRIM_HISTORY, { name: this.layout.name }, this.#background)
       return true
     } catch (error) {
       if (hasCode(error, 'LEVEL_UNSUPPORTED')) return false
@@ -276,7 +276,7 @@ export class Storage {
   ): AsyncGenerator<readonly KeyValue[]> {
     const first = query.keysOnly === true ? PAGE_KEYS_MAX : PAGE_KEYS_FIRST
     for (let request = newRangeRequest({ ...query, limit: BigInt(first) }); ; ) {
-      const { kvs, more } = await this.#caller.call(RANGE, request, options)
+      const { kvs, more } = await this.#rpc.call(RANGE, request, options)
       yield kvs
       if (!more) return
       const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
@@ -287,7 +287,7 @@ export class Storage {
   }
 
   #txn(request: Partial<TxnRequest>, options = this.#background): Promise<TxnResponse> {
-    return this.#caller.call(IDEMPOTENT_TXN, newTxnRequest(request), options)
+    return this.#rpc.call(IDEMPOTENT_TXN, newTxnRequest(request), options)
   }
 }
 

@@ -3,7 +3,7 @@
 
 import { compareBytes } from '../../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { type Caller, closedError, TIMEOUT_MS } from '../../client/caller.ts'
+import { type RpcClient, closedError, TIMEOUT_MS } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { isTransient } from '../../client/failures.ts'
 import type { KeyRange } from '../../client/key-order.ts'
@@ -31,7 +31,7 @@ type State = 'connecting' | 'watching' | 'failed'
 
 export class Follower {
   readonly copy = new Copy()
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #prefix: string
   readonly #maxBytes: number
   readonly #range: Required<KeyRange>
@@ -45,12 +45,12 @@ export class Follower {
   #doubtsCleared = 0
   #isComparing = false
 
-  constructor(caller: Caller, prefix: string, maxBytes: number) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, prefix: string, maxBytes: number) {
+    this.#rpc = rpc
     this.#prefix = prefix
     this.#maxBytes = maxBytes
     this.#range = rangeOf({ prefix })
-    this.#changed = new Wakeup(caller)
+    this.#changed = new Wakeup(rpc)
   }
 
   get isCurrent(): boolean {
@@ -68,7 +68,7 @@ export class Follower {
       !(await this.#changed.until(() => this.isCurrent || this.ended.aborted, signal, timeoutMs))
     ) {
       const message = `${this.#name} was not loaded within ${timeoutMs} ms: check that the cluster is reachable, or raise timeoutMs`
-      this.close(signal?.aborted === true ? signal.reason : this.#caller.timeoutError(message))
+      this.close(signal?.aborted === true ? signal.reason : this.#rpc.timeoutError(message))
     }
     this.ended.throwIfAborted()
   }
@@ -87,7 +87,7 @@ export class Follower {
   /** Resolves once the copy includes `revision` or has stopped being current. Never rejects. */
   async reach(revision: number, { signal, timeoutMs = WAIT_MS }: CallOptions = {}): Promise<void> {
     if (!this.#includes(revision) && this.#state !== 'failed' && signal?.aborted !== true) {
-      const { timers, abortListeners } = this.#caller
+      const { timers, abortListeners } = this.#rpc
       const { promise, resolve } = Promise.withResolvers<void>()
       const timer = timers.after(Math.ceil(Math.min(timeoutMs, WAIT_MS)), resolve)
       abortListeners.add(signal, resolve)
@@ -119,12 +119,12 @@ export class Follower {
       const attempt = new AbortController()
       abortWith(attempt, this.ended)
       const options = { prefix: this.#prefix, signal: attempt.signal }
-      await followPrefix(this.#caller, options, this.#listener(attempt)).catch((error: unknown) =>
+      await followPrefix(this.#rpc, options, this.#listener(attempt)).catch((error: unknown) =>
         this.#report(error),
       )
       attempt.abort(null)
       this.#enter('failed')
-      await this.#caller.pause(RETRY_MS, this.ended)
+      await this.#rpc.pause(RETRY_MS, this.ended)
     }
   }
 
@@ -177,7 +177,7 @@ export class Follower {
     this.#isComparing = true
     for (let pauseMs = EVENT_MS_MIN; this.#waits.size > 0; ) {
       const { revision } = this.copy
-      await this.#caller.pause(pauseMs, this.ended)
+      await this.#rpc.pause(pauseMs, this.ended)
       const isQuiet = this.#state === 'watching' && this.copy.revision === revision
       if (isQuiet) await this.#compare().catch((error: unknown) => this.#report(error))
       pauseMs = this.copy.revision === revision ? Math.min(2 * pauseMs, EVENT_MS_MAX) : EVENT_MS_MIN
@@ -209,16 +209,16 @@ export class Follower {
   }
 
   #read(request: RangeRequest) {
-    return this.#caller.call(RANGE, request, { signal: this.ended, timeoutMs: WAIT_MS })
+    return this.#rpc.call(RANGE, request, { signal: this.ended, timeoutMs: WAIT_MS })
   }
 
   #report(error: unknown): void {
     this.#doubt()
-    if (this.#caller.isClosed || this.ended.aborted) return this.close(error)
+    if (this.#rpc.isClosed || this.ended.aborted) return this.close(error)
     if (isTransient(error)) return
     if (this.#doubtsCleared === 0) return this.close(error)
     const message = `${this.#name} keeps its old values until this is resolved: ${(error as Error).message}`
-    this.#caller.warn(message, message)
+    this.#rpc.warn(message, message)
   }
 
   #enter(state: State): void {

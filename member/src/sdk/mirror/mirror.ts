@@ -1,10 +1,16 @@
 // The API of a mirror, which reads the keys with a prefix from the program's own memory.
 
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import type { KeyRange } from '../../client/key-order.ts'
 import { type Entry, type Key, keyBytes, MISSING, type Missing } from '../entry.ts'
-import { CALL_KINDS, checkArgument, checkOptions, isWhole, type Kinds } from '../options.ts'
+import {
+  CALL_VALIDATORS,
+  checkArgument,
+  checkOptions,
+  isWhole,
+  type Validators,
+} from '../options.ts'
 import { idOf } from './copy.ts'
 import { Follower } from './follower.ts'
 
@@ -18,10 +24,10 @@ export interface MirrorOptions extends CallOptions {
   readonly maxBytes?: number | undefined
 }
 
-const MIRROR_KINDS: Kinds<MirrorOptions> = {
+const MIRROR_VALIDATORS: Validators<MirrorOptions> = {
   prefix: { accepted: "text, such as 'flags/'", isValid: (value) => typeof value === 'string' },
   maxBytes: { accepted: 'a whole number of bytes, at least 1', isValid: isWhole(1) },
-  ...CALL_KINDS,
+  ...CALL_VALIDATORS,
 }
 
 /** The keys with a prefix, as they were at one recent revision of the store. */
@@ -89,12 +95,12 @@ export class Mirror {
 
 /** @internal The open mirrors of one client, which its writes wait for. */
 export class Mirrors {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #closed: AbortSignal
   readonly #followers = new Set<Follower>()
 
-  constructor(caller: Caller, closed: AbortSignal) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, closed: AbortSignal) {
+    this.#rpc = rpc
     this.#closed = closed
     closed.addEventListener('abort', () => {
       for (const follower of this.#followers) follower.close()
@@ -102,15 +108,15 @@ export class Mirrors {
   }
 
   async open(options: MirrorOptions): Promise<Mirror> {
-    checkOptions('mirror', options, MIRROR_KINDS)
+    checkOptions('mirror', options, MIRROR_VALIDATORS)
     const { prefix, maxBytes = MAX_BYTES } = options
-    checkArgument('mirror', 'prefix', prefix, MIRROR_KINDS.prefix)
+    checkArgument('mirror', 'prefix', prefix, MIRROR_VALIDATORS.prefix)
     this.#closed.throwIfAborted()
-    const follower = new Follower(this.#caller, prefix, maxBytes)
+    const follower = new Follower(this.#rpc, prefix, maxBytes)
     this.#followers.add(follower)
     follower.ended.addEventListener('abort', () => this.#followers.delete(follower))
-    this.#caller.afterWrite ??= (...write) => this.#afterWrite(...write)
-    this.#caller.timeObserver?.addMirror(follower)
+    this.#rpc.afterWrite ??= (...write) => this.#afterWrite(...write)
+    this.#rpc.timeObserver?.addMirror(follower)
     await follower.start(options)
     return new Mirror(follower, prefix)
   }

@@ -4,9 +4,9 @@ import { READINESS_CHECK_VARIABLE } from '../../../../lib/contracts/application.
 import { CLIENT_VARIABLE, type ClientSettings } from '../../../../lib/contracts/client-pod.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { parseReadinessCheck, type ReadinessCheck } from '../embed/managed/readiness-check.ts'
-import { FLAG, isWhole, type Kinds, NAME } from '../options.ts'
+import { FLAG, isWhole, type Validators, NAME } from '../options.ts'
 
-const KINDS: Kinds<ClientSettings> = {
+const VALIDATORS: Validators<ClientSettings> = {
   name: NAME,
   endpoints: {
     accepted: 'a list of client URLs',
@@ -39,7 +39,7 @@ export function readClientSettings(): ClientSettings {
   } catch (cause) {
     throw malformed('it is not JSON', cause)
   }
-  for (const [field, { accepted, isValid }] of Object.entries(KINDS)) {
+  for (const [field, { accepted, isValid }] of Object.entries(VALIDATORS)) {
     const isOmitted = given[field] === undefined && field !== 'name' && field !== 'endpoints'
     if (!isOmitted && !isValid(given[field])) throw malformed(`${field} takes ${accepted}`)
   }

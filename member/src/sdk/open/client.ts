@@ -1,14 +1,14 @@
 // The client that `openCluster` returns. Like a member, it has a name, tells when it has closed, and
 // takes turns with the other programs that run its machines.
 
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import type { Access } from '../../client/dial.ts'
 import { ConnectedCluster, processName } from '../connect.ts'
 import { guarded, type MemberLogger } from '../embed/logger.ts'
 import { warner } from '../warnings.ts'
 import { type ManagedMachines, managedHost } from '../embed/managed/machine-registry.ts'
 import { checkDefinition, type MachineDefinition } from '../machine/definition.ts'
-import { Machine, MACHINE_READ_KINDS, type MachineReadOptions } from '../machine/machine.ts'
+import { Machine, MACHINE_READ_VALIDATORS, type MachineReadOptions } from '../machine/machine.ts'
 import { processWarnings, reportingTo } from '../machine/reporting.ts'
 import { checkOptions } from '../options.ts'
 
@@ -22,17 +22,17 @@ interface ClientHost {
 
 export class OpenedClient extends ConnectedCluster {
   readonly name: string
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #host: ClientHost
   readonly #closing = Promise.withResolvers<void>()
   readonly closed = this.#closing.promise
 
-  constructor(caller: Caller, access: Access, host: ClientHost) {
+  constructor(rpc: RpcClient, access: Access, host: ClientHost) {
     const { name = processName() } = host
-    super(caller, access, name)
-    caller.warn = warner(host.logger)
+    super(rpc, access, name)
+    rpc.warn = warner(host.logger)
     this.name = name
-    this.#caller = caller
+    this.#rpc = rpc
     this.#host = host
   }
 
@@ -41,7 +41,7 @@ export class OpenedClient extends ConnectedCluster {
     options: MachineReadOptions = {},
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
-    checkOptions('machine', options, MACHINE_READ_KINDS)
+    checkOptions('machine', options, MACHINE_READ_VALIDATORS)
     const { name, version } = definition
     const { logger, managed } = this.#host
     const log = guarded(logger)
@@ -50,7 +50,7 @@ export class OpenedClient extends ConnectedCluster {
       ...(managed && managedHost(managed, log, name)),
       roster: { name: this.name },
     }
-    const opening = Machine.open(this.#caller, this.kv, definition, host, options)
+    const opening = Machine.open(this.#rpc, this.kv, definition, host, options)
     void managed?.machines.track(name, version, opening, options.signal)
     return opening
   }

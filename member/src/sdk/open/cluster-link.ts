@@ -8,7 +8,7 @@ import type { ClientSettings, ClientStatus } from '../../../../lib/contracts/cli
 import { defined } from '../../../../lib/defined.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { systemPrng } from '../../../../lib/prng.ts'
-import { Caller, closedError, SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
+import { RpcClient, closedError, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import { type Credentials, credentialsIn } from '../../client/credentials.ts'
 import type { Access } from '../../client/dial.ts'
 import { Http2Channel } from '../../client/http2-channel.ts'
@@ -29,7 +29,7 @@ const ACCOUNT_BYTES_MAX = 4096
 const FIRST_ENDPOINT_RANGE = 2520
 
 export class ClusterLink implements Access {
-  readonly caller: Caller
+  readonly rpc: RpcClient
   /** The reason why the cluster has not been reached yet. It stays undefined once it has been. */
   problem: string | undefined = 'the program is connecting to the cluster'
   readonly #settings: ClientSettings
@@ -98,7 +98,7 @@ export class ClusterLink implements Access {
     const account = accountIn(parts.accountFiles.contents)
     this.#login = account && new RotatingLogin(channel, account, SYSTEM_DEPENDENCIES)
     const asUser = this.#login ?? withLogin(channel, parts.ownAccount, SYSTEM_DEPENDENCIES)
-    this.caller = new Caller(asUser, SYSTEM_DEPENDENCIES)
+    this.rpc = new RpcClient(asUser, SYSTEM_DEPENDENCIES)
   }
 
   get credentials(): Credentials {
@@ -129,7 +129,7 @@ export class ClusterLink implements Access {
         this.#log.warn({ err: failure }, 'waiting for the cluster')
         logged = this.problem
       }
-      await this.caller.pause(RETRY_MS, signal)
+      await this.rpc.pause(RETRY_MS, signal)
     }
     this.problem = undefined
     void this.#followVoters()
@@ -144,7 +144,7 @@ export class ClusterLink implements Access {
   async #followVoters(): Promise<void> {
     const { signal } = this.#stopped
     while (!signal.aborted) {
-      await this.caller.pause(VOTERS_PERIOD_MS, signal)
+      await this.rpc.pause(VOTERS_PERIOD_MS, signal)
       const err = await this.#learnVoters()
       if (err !== undefined && !signal.aborted)
         this.#log.debug({ err }, 'voters could not be listed')
@@ -155,7 +155,7 @@ export class ClusterLink implements Access {
   async #learnVoters(): Promise<Error | undefined> {
     try {
       const call = { timeoutMs: ATTEMPT_MS, signal: this.#stopped.signal }
-      const members = await listMembers(this.caller, call)
+      const members = await listMembers(this.rpc, call)
       const urls = members.flatMap(({ isLearner, clientUrls }) => (isLearner ? [] : clientUrls))
       const { endpoints } = this.#settings
       // A client that was given https must not send its password in plain text.

@@ -46,7 +46,7 @@ export async function openManagedClient(options: MemberOptions): Promise<OpenedC
     },
   )
   const managed = { machines, hasOperator }
-  const client = new OpenedClient(link.caller, link, { name, logger: log, managed, stop })
+  const client = new OpenedClient(link.rpc, link, { name, logger: log, managed, stop })
   const drain = hasOperator ? new HttpDrain(systemTimers) : undefined
   const supervisor = new Supervisor({ instance: client, drain, machines, terminationLog, log })
   const onAbort = (): void => void client.close()

@@ -4,13 +4,13 @@ import { isClientInstance, isManaged } from '../embed/managed/settings.ts'
 import { defined } from '../../../../lib/defined.ts'
 import { dial } from '../../client/dial.ts'
 import type { Cluster } from '../cluster.ts'
-import { CONNECT_KINDS, type ConnectOptions, readConnectOptions } from '../connect.ts'
+import { CONNECT_VALIDATORS, type ConnectOptions, readConnectOptions } from '../connect.ts'
 import { openDiscovered } from '../discovery/open-discovered.ts'
 import { type DiscoverOptions, hasDiscovery, type SeatOptions } from '../discovery/options.ts'
 import { mustLog } from '../embed/logger.ts'
 import type { MemberOptions } from '../embed/start-member.ts'
 import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
-import { CALL_KINDS, checkArgument, checkOptions, type Kind } from '../options.ts'
+import { CALL_VALIDATORS, checkArgument, checkOptions, type Validator } from '../options.ts'
 import { warner } from '../warnings.ts'
 import { OpenedClient } from './client.ts'
 import { openManagedClient } from './managed-client.ts'
@@ -39,12 +39,12 @@ export interface OpenedCluster extends Cluster {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-const OBJECT: Kind = {
+const OBJECT: Validator = {
   accepted: 'an object',
   isValid: (value) => typeof value === 'object' && value !== null,
 }
-const CLIENT_KINDS = { ...CONNECT_KINDS, logger: OBJECT, signal: CALL_KINDS.signal }
-const NEEDS_ENDPOINTS: Kind = {
+const CLIENT_VALIDATORS = { ...CONNECT_VALIDATORS, logger: OBJECT, signal: CALL_VALIDATORS.signal }
+const NEEDS_ENDPOINTS: Validator = {
   accepted: 'nothing unless endpoints or discover is given',
   isValid: (value) => value === undefined,
 }
@@ -71,7 +71,7 @@ async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedClust
   const { endpoints, tls, ...memberOptions } = others
   const { logger, signal, user, password } = options
   if (logger !== undefined) mustLog(logger)
-  if (signal !== undefined) checkArgument('openCluster', 'signal', signal, CALL_KINDS.signal)
+  if (signal !== undefined) checkArgument('openCluster', 'signal', signal, CALL_VALIDATORS.signal)
   signal?.throwIfAborted()
   if (endpoints === undefined) {
     const isConfigured = isClientInstance() || isManaged()
@@ -86,7 +86,7 @@ async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedClust
     if (!hasDiscovery(discovery)) checkArgument('openCluster', 'tls', tls, NEEDS_ENDPOINTS)
     return isClientInstance() ? openManagedClient(memberOptions) : openSharedMember(memberOptions)
   }
-  checkOptions('openCluster', options, CLIENT_KINDS)
+  checkOptions('openCluster', options, CLIENT_VALIDATORS)
   const { urls, access } = readConnectOptions('openCluster', { endpoints, tls, user, password })
   return new OpenedClient(dial(urls, access), access, { logger })
 }

@@ -17,7 +17,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { listenHost } from '../../../../lib/net/listen.ts'
 import { parseTarget } from '../../../../lib/net/request-target.ts'
 import { type SimpleRequest, simpleServer } from '../../../../lib/net/simple-server.ts'
-import { TIMEOUT_MS } from '../../client/caller.ts'
+import { TIMEOUT_MS } from '../../client/rpc-client.ts'
 import type { Application } from '../../server/rest/application.ts'
 import { type BufferedResponse, problemResponse, textResponse } from '../../server/rest/errors.ts'
 import type { MemberLogger } from '../embed/logger.ts'
@@ -25,7 +25,7 @@ import { checkArgument, isWhole, NAME } from '../options.ts'
 
 const BODY_BYTES_MAX = 4096
 const TOKEN_BYTES_MAX = 4096
-const VERSION_KIND = { accepted: 'a whole number, at least 1', isValid: isWhole(1) }
+const VERSION_VALIDATOR = { accepted: 'a whole number, at least 1', isValid: isWhole(1) }
 
 interface ProbeOptions {
   readonly settings: ClientSettings
@@ -118,7 +118,7 @@ async function activate(
     throw new RaftbaseError('UNAUTHENTICATED', 'only the operator may activate new rules here')
   }
   checkArgument('an activation', 'name', name, NAME)
-  checkArgument('an activation', 'version', version, VERSION_KIND)
+  checkArgument('an activation', 'version', version, VERSION_VALIDATOR)
   return application.activate({ name, version }, TIMEOUT_MS)
 }
 

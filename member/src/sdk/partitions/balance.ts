@@ -4,12 +4,12 @@
 
 import { crc32 } from 'node:zlib'
 import type { Key } from '../entry.ts'
-import { checkArgument, isWhole, KEY, type Kind } from '../options.ts'
+import { checkArgument, isWhole, KEY, type Validator } from '../options.ts'
 
 /** Every instance keeps the owners of all partitions in memory, and hears of each move. */
 const COUNT_MAX = 16_384
 
-export const COUNT: Kind = {
+export const COUNT: Validator = {
   accepted: `a whole number from 1 to ${COUNT_MAX}`,
   isValid: (value) => isWhole(1)(value) && Number(value) <= COUNT_MAX,
 }

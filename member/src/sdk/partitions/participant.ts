@@ -3,7 +3,7 @@
 // Only the table starts work, so a lost response changes nothing (docs/decisions/storage.md#0089).
 
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { type Caller, closedError } from '../../client/caller.ts'
+import { type RpcClient, closedError } from '../../client/rpc-client.ts'
 import { TXN } from '../../client/methods.ts'
 import type { TxnRequest } from '../../wire/kv.gen.ts'
 import { followPrefix } from '../instances/follow-prefix.ts'
@@ -43,7 +43,7 @@ interface Term extends Writer {
 }
 
 export class Participant implements LeaseUser {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #registration: Registration
   readonly #settings: Settings
   readonly #layout: Layout
@@ -64,15 +64,15 @@ export class Participant implements LeaseUser {
   readonly joined = this.#joining.promise
   isFinished = false
 
-  constructor(caller: Caller, registration: Registration, settings: Settings) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, registration: Registration, settings: Settings) {
+    this.#rpc = rpc
     this.#registration = registration
     this.#settings = settings
     this.#count = settings.count
     this.#layout = new Layout(settings.name)
-    this.#runs = new Runs(caller, settings, () => this.changed())
-    this.#changed = new Wakeup(caller)
-    this.stepped = new Wakeup(caller)
+    this.#runs = new Runs(rpc, settings, () => this.changed())
+    this.#changed = new Wakeup(rpc)
+    this.stepped = new Wakeup(rpc)
   }
 
   /** The count that was last known to be in force. */
@@ -129,7 +129,7 @@ export class Participant implements LeaseUser {
     } catch (error) {
       this.#joining.reject(error)
     }
-    this.#joining.reject(closedError(this.#caller.failure))
+    this.#joining.reject(closedError(this.#rpc.failure))
     this.#closing.abort()
     await this.drained()
     registration.users.delete(this)
@@ -157,7 +157,7 @@ export class Participant implements LeaseUser {
     await this.drained()
     // Only the end of the lease can free the partitions now.
     if (term.table.ownEntry?.raw.lease === term.lease) session.abandon(signal.reason)
-    await this.#caller.pause(REFUSAL_RETRY_MS, this.#closing.signal)
+    await this.#rpc.pause(REFUSAL_RETRY_MS, this.#closing.signal)
   }
 
   #beginTerm(session: Session): Term {
@@ -172,7 +172,7 @@ export class Participant implements LeaseUser {
       this.#runs.loseAll(session.checkLoss() ?? { reason: 'unconfirmed', cause })
     })
     abortWith(ended, session.signal)
-    followPrefix(this.#caller, { prefix: layout.prefix, signal }, table).catch((error: unknown) =>
+    followPrefix(this.#rpc, { prefix: layout.prefix, signal }, table).catch((error: unknown) =>
       ended.abort(error),
     )
     const lease = session.leaseId
@@ -252,7 +252,7 @@ export class Participant implements LeaseUser {
     term.isWriting = true
     term.hasWritten = true
     try {
-      const sent = requests.map((request) => this.#caller.call(TABLE_TXN, request, { signal }))
+      const sent = requests.map((request) => this.#rpc.call(TABLE_TXN, request, { signal }))
       for (const { succeeded, header } of await Promise.all(sent)) {
         if (succeeded) revision = Math.max(revision, header?.revision ?? 0)
       }
@@ -260,7 +260,7 @@ export class Participant implements LeaseUser {
       if (this.#problem === problem) this.#problem = undefined
       await this.#changed.until(() => table.revision >= revision, signal, TABLE_WAIT_MS)
     } catch (error) {
-      if (!signal.aborted) await this.#caller.pause(this.#delayAfter(error, term), signal)
+      if (!signal.aborted) await this.#rpc.pause(this.#delayAfter(error, term), signal)
     }
     term.isWriting = false
     this.changed()
@@ -279,7 +279,7 @@ export class Participant implements LeaseUser {
   }
 
   #reportOnce(error: unknown): void {
-    if (this.#problem === String(error) || this.#caller.isClosed) return
+    if (this.#problem === String(error) || this.#rpc.isClosed) return
     this.#problem = String(error)
     this.#settings.report(error, undefined)
   }

@@ -2,20 +2,20 @@
 
 import { inspect } from 'node:util'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { type Caller, closedError, TIMEOUT_MS } from '../../client/caller.ts'
+import { type RpcClient, closedError, TIMEOUT_MS } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import type { Key } from '../entry.ts'
 import type { Instance } from '../instances/instance-list.ts'
 import type { Registration } from '../instances/registration.ts'
 import {
-  CALL_KINDS,
+  CALL_VALIDATORS,
   checkArgument,
   checkOptions,
   FUNCTION,
   isWhole,
   KEY,
-  type Kind,
-  type Kinds,
+  type Validator,
+  type Validators,
 } from '../options.ts'
 import { COUNT, partitionOf } from './balance.ts'
 import { Participant } from './participant.ts'
@@ -38,8 +38,8 @@ export interface PartitionsOptions {
   readonly onError?: ((error: unknown, partition: number | undefined) => void) | undefined
 }
 
-const KINDS: Kinds<PartitionsOptions> = {
-  signal: CALL_KINDS.signal,
+const VALIDATORS: Validators<PartitionsOptions> = {
+  signal: CALL_VALIDATORS.signal,
   handoverMs: {
     accepted: `a whole number of milliseconds from 1 to ${HANDOVER_MS_MAX}`,
     isValid: (value) => isWhole(1)(value) && Number(value) <= HANDOVER_MS_MAX,
@@ -47,11 +47,11 @@ const KINDS: Kinds<PartitionsOptions> = {
   onError: FUNCTION,
 }
 /** With a slash, the keys of one name could lie among those of another. */
-const NAME: Kind = {
+const NAME: Validator = {
   accepted: 'text that is not empty and has no slash',
   isValid: (value) => typeof value === 'string' && /^[^/]+$/.test(value) && value.isWellFormed(),
 }
-const TTL_OF_INSTANCE: Kind = {
+const TTL_OF_INSTANCE: Validator = {
   accepted:
     'nothing: all partitions share the time to live of their instance, so pass instance: { ttlSeconds } to openCluster, connect or startMember',
   isValid: (value) => value === undefined,
@@ -60,13 +60,13 @@ const TTL_OF_INSTANCE: Kind = {
 /** This instance's part in a set of partitions. */
 export class Partitions {
   readonly name: string
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #participant: Participant
 
   /** @internal */
-  constructor(name: string, caller: Caller, participant: Participant) {
+  constructor(name: string, rpc: RpcClient, participant: Participant) {
     this.name = name
-    this.#caller = caller
+    this.#rpc = rpc
     this.#participant = participant
   }
 
@@ -81,7 +81,7 @@ export class Partitions {
    */
   async ownerOf(key: Key, options: CallOptions = {}): Promise<Instance> {
     checkArgument('ownerOf', 'key', key, KEY)
-    checkOptions('ownerOf', options, CALL_KINDS)
+    checkOptions('ownerOf', options, CALL_VALIDATORS)
     const { signal, timeoutMs = TIMEOUT_MS } = options
     signal?.throwIfAborted()
     const participant = this.#participant
@@ -99,8 +99,8 @@ export class Partitions {
     await participant.stepped.until(isOver, signal, timeoutMs)
     if (owner !== undefined) return owner
     signal?.throwIfAborted()
-    if (participant.isFinished) throw closedError(this.#caller.failure, 'the set of partitions')
-    throw this.#caller.timeoutError(`${subject} had no running owner within timeoutMs`)
+    if (participant.isFinished) throw closedError(this.#rpc.failure, 'the set of partitions')
+    throw this.#rpc.timeoutError(`${subject} had no running owner within timeoutMs`)
   }
 
   /** Aborts the work, and hands each partition over when its work has ended. It never rejects. */
@@ -122,12 +122,12 @@ interface Definition {
 
 /** The sets of partitions in which one member or client takes part. */
 export class PartitionSets {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #registration: Registration
   readonly #byName = new Map<string, Participant>()
 
-  constructor(caller: Caller, registration: Registration) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, registration: Registration) {
+    this.#rpc = rpc
     this.#registration = registration
   }
 
@@ -137,7 +137,7 @@ export class PartitionSets {
     checkArgument('partitions', 'work', work, FUNCTION)
     const { ttlSeconds } = Object(options) as { readonly ttlSeconds?: unknown }
     checkArgument('partitions', 'ttlSeconds', ttlSeconds, TTL_OF_INSTANCE)
-    checkOptions('partitions', options, KINDS)
+    checkOptions('partitions', options, VALIDATORS)
     const { signal, handoverMs = HANDOVER_MS, onError } = options
     signal?.throwIfAborted()
     const predecessor = this.#byName.get(name)
@@ -146,7 +146,7 @@ export class PartitionSets {
       throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'name' } })
     }
     const settings = { name, count, work, handoverMs, report: reporterOf(name, onError) }
-    const participant = new Participant(this.#caller, this.#registration, settings)
+    const participant = new Participant(this.#rpc, this.#registration, settings)
     const onAbort = (): void => void participant.close(signal?.reason)
     signal?.addEventListener('abort', onAbort)
     this.#byName.set(name, participant)
@@ -155,7 +155,7 @@ export class PartitionSets {
       if (this.#byName.get(name) === participant) this.#byName.delete(name)
     })
     await participant.joined
-    return new Partitions(name, this.#caller, participant)
+    return new Partitions(name, this.#rpc, participant)
   }
 }
 

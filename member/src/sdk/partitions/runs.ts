@@ -2,7 +2,7 @@
 // only once its work has ended or has outlasted the handover's bound.
 
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import { keyBytes } from '../entry.ts'
 import type { Held } from '../held-lock.ts'
 import type { Session } from '../instances/registration.ts'
@@ -40,7 +40,7 @@ interface Run {
 }
 
 export class Runs {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #settings: RunSettings
   readonly #onChange: () => void
   /** The current ownerships, by key. */
@@ -50,8 +50,8 @@ export class Runs {
   /** The last delay before a restart, by partition. */
   readonly #restartMs = new Map<number, number>()
 
-  constructor(caller: Caller, settings: RunSettings, onChange: () => void) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, settings: RunSettings, onChange: () => void) {
+    this.#rpc = rpc
     this.#settings = settings
     this.#onChange = onChange
   }
@@ -128,7 +128,7 @@ export class Runs {
 
   async #limitHandover(run: Run, settled: AbortSignal): Promise<void> {
     const { handoverMs, report } = this.#settings
-    await this.#caller.pause(handoverMs, settled)
+    await this.#rpc.pause(handoverMs, settled)
     if (settled.aborted) return
     this.#settle(run)
     const message = `the work for ${this.#subjectOf(run)} had not ended ${handoverMs} ms after its signal aborted, so the partition moves without waiting for it: end the work when its signal aborts, or raise handoverMs`
@@ -140,10 +140,10 @@ export class Runs {
     const { key, token, partition } = run.ownership
     const { work, report } = this.#settings
     const { signal } = run.work
-    const begunMs = this.#caller.clock.monotonicMs()
+    const begunMs = this.#rpc.clock.monotonicMs()
     run.settled = new AbortController()
     this.#busy.add(key)
-    const kv = new Keys(this.#caller, { key: keyBytes(key), token })
+    const kv = new Keys(this.#rpc, { key: keyBytes(key), token })
     try {
       await work({ partition, signal, token, kv })
     } catch (error) {
@@ -156,14 +156,14 @@ export class Runs {
   /** Releases the partition after a delay. The next claim starts the work with a new token. */
   async #restart(run: Run, error: unknown, begunMs: number): Promise<void> {
     const { partition } = run.ownership
-    const hasRecovered = this.#caller.clock.monotonicMs() - begunMs >= RESTART_MS_MAX
+    const hasRecovered = this.#rpc.clock.monotonicMs() - begunMs >= RESTART_MS_MAX
     const lastMs = hasRecovered ? 0 : (this.#restartMs.get(partition) ?? 0)
     const delayMs = Math.min(Math.max(RESTART_MS_MIN, 2 * lastMs), RESTART_MS_MAX)
     this.#restartMs.set(partition, delayMs)
     run.state = 'failed'
     run.work.abort(error)
     this.#settings.report(error, partition)
-    await this.#caller.pause(delayMs, run.stopped.signal)
+    await this.#rpc.pause(delayMs, run.stopped.signal)
     run.state = 'stopped'
     this.#onChange()
   }

@@ -11,7 +11,7 @@ import { detach } from '../machine/isolation.ts'
 import type { Item } from '../machine/layout.ts'
 import { commandLine, type Outcome, Replica } from '../machine/replica.ts'
 import { copyValue } from '../machine/state-codec/state-codec.ts'
-import { checkOptions, FUNCTION, isWhole, type Kinds } from '../options.ts'
+import { checkOptions, FUNCTION, isWhole, type Validators } from '../options.ts'
 
 export interface ApplyOptions<State> {
   /** The state before the command, by default the initial one. `apply` receives a copy. */
@@ -48,7 +48,7 @@ export function applyCommand<State, Command, Result>(
   options: ApplyOptions<NoInfer<State>> = {},
 ): Applied<State, Command, Result> {
   checkDefinition(definition)
-  checkOptions('applyCommand', options, kindsFor(definition.version))
+  checkOptions('applyCommand', options, validatorsFor(definition.version))
   const { state, now = 0, random, version = definition.version } = options
   const cleared = new Set<string>()
   const observed = (context: MachineContext<Command>): MachineContext<Command> => ({
@@ -90,7 +90,7 @@ function copyOf<State>(
   return restore(copyValue(snapshot(state), 'state') as Json)
 }
 
-function kindsFor(newestVersion: number): Kinds<ApplyOptions<unknown>> {
+function validatorsFor(newestVersion: number): Validators<ApplyOptions<unknown>> {
   return {
     state: { accepted: 'a state of the machine', isValid: () => true },
     now: { accepted: 'whole milliseconds since the Unix epoch', isValid: isWhole(0) },

@@ -2,8 +2,14 @@
 // then waits until everything that has become due is done.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { TIMEOUT_MS } from '../../client/caller.ts'
-import { checkArgument, checkOptions, isWhole, type Kind, type Kinds } from '../options.ts'
+import { TIMEOUT_MS } from '../../client/rpc-client.ts'
+import {
+  checkArgument,
+  checkOptions,
+  isWhole,
+  type Validator,
+  type Validators,
+} from '../options.ts'
 import type { OffsetClock } from './real-time.ts'
 import type { TestMembers } from './test-members.ts'
 import type { TimedWork } from './timed-work.ts'
@@ -16,7 +22,7 @@ export interface AdvanceOptions {
 /** The cluster's time ends with the year 9999. */
 const TIME_MS_MAX = 253_402_300_799_999
 const TIMEOUT_MS_MAX = 86_400_000
-const ADVANCE_KINDS: Kinds<AdvanceOptions> = {
+const ADVANCE_VALIDATORS: Validators<AdvanceOptions> = {
   timeoutMs: {
     accepted: `a number of milliseconds above 0, at most ${TIMEOUT_MS_MAX}`,
     isValid: (value) => typeof value === 'number' && value > 0 && value <= TIMEOUT_MS_MAX,
@@ -58,7 +64,7 @@ export class TestClock {
   async #move(method: 'advance' | 'jump', ms: number, options: AdvanceOptions): Promise<void> {
     const call = `clock.${method}`
     checkArgument(call, 'ms', ms, durationUpTo(TIME_MS_MAX - this.now()))
-    checkOptions(call, options, ADVANCE_KINDS)
+    checkOptions(call, options, ADVANCE_VALIDATORS)
     if (this.#isMoving) {
       const message = `${call} was called while the clock was still moving: await the earlier call first`
       throw new RaftbaseError('INVALID_ARGUMENT', message)
@@ -94,7 +100,7 @@ export class TestClock {
   }
 }
 
-function durationUpTo(maxMs: number): Kind {
+function durationUpTo(maxMs: number): Validator {
   return {
     accepted: 'a whole number of milliseconds, 0 or more, that ends before the year 10000',
     isValid: (value) => isWhole(0)(value) && (value as number) <= maxMs,

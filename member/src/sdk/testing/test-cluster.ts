@@ -1,7 +1,7 @@
 // A running test cluster. It is itself a client of all members, so its methods keep working while
 // any minority is stopped.
 
-import { type ClientDependencies, closedError } from '../../client/caller.ts'
+import { type ClientDependencies, closedError } from '../../client/rpc-client.ts'
 import { dial } from '../../client/dial.ts'
 import { ConnectedCluster } from '../connect.ts'
 import type { EmbeddedMember } from '../embed/member.ts'

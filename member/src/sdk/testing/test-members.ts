@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { type ClientDependencies, closedError } from '../../client/caller.ts'
+import { type ClientDependencies, closedError } from '../../client/rpc-client.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import type { MemberLogger } from '../embed/logger.ts'
 import { EmbeddedMember } from '../embed/member.ts'

@@ -8,7 +8,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { randomId } from '../../../../lib/prng.ts'
 import { type MemberLogger, mustLog } from '../embed/logger.ts'
 import type { MemberSettings } from '../embed/settings.gen.ts'
-import { checkOptions, type Kinds } from '../options.ts'
+import { checkOptions, type Validators } from '../options.ts'
 import { type PortBlock, reservePorts } from './ports.ts'
 import { mustHaveRealTimers, OffsetClock, realTimers } from './real-time.ts'
 import { TestClock } from './test-clock.ts'
@@ -32,7 +32,7 @@ export interface TestClusterOptions {
 }
 
 const CALL = 'startTestCluster'
-const KINDS: Kinds<TestClusterOptions> = {
+const VALIDATORS: Validators<TestClusterOptions> = {
   members: { accepted: '1 or 3', isValid: (value) => value === 1 || value === 3 },
   now: {
     accepted: 'a Date after the start of 1970 and before the year 10000',
@@ -49,7 +49,7 @@ const OWN_SETTING = /^(?:name|dataDir|apiAddr|initialCluster.*|.*Urls?)$/
  * resolves once it is ready. `close` or `await using` removes it.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  checkOptions(CALL, options, KINDS)
+  checkOptions(CALL, options, VALIDATORS)
   refuseOwnSettings(options.settings ?? {})
   if (options.logger !== undefined) mustLog(options.logger)
   mustHaveRealTimers()

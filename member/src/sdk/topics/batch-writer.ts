@@ -4,10 +4,10 @@
 
 import { Buffer } from 'node:buffer'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import { mayHaveHappened } from '../../client/failures.ts'
 import type { Keys } from '../keys.ts'
-import type { Deadline } from '../membership.ts'
+import type { CallTimeout } from '../call-timeout.ts'
 import { encodeBatch, prefixOf, publisherIdOf } from './layout.ts'
 
 const STORED = { ttlSeconds: 60, disposable: 'message' } as const
@@ -16,68 +16,72 @@ const KNOWN_KEYS_MAX = 10_000
 const RETRY_MS = 20
 
 export class BatchWriter {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #keys: Keys
   /** The last write to each key, oldest first. */
   readonly #known = new Map<string, { readonly revision: number; readonly untilMs: number }>()
   #id: string | undefined
   #batchCount = 0
 
-  constructor(caller: Caller, keys: Keys) {
-    this.#caller = caller
+  constructor(rpc: RpcClient, keys: Keys) {
+    this.#rpc = rpc
     this.#keys = keys
   }
 
   /** Returns the revision of the write. Calls for the same topic must not overlap. */
-  async write(topic: string, messages: readonly Uint8Array[], deadline: Deadline): Promise<number> {
-    this.#id ??= publisherIdOf(this.#caller.newId())
+  async write(
+    topic: string,
+    messages: readonly Uint8Array[],
+    timeout: CallTimeout,
+  ): Promise<number> {
+    this.#id ??= publisherIdOf(this.#rpc.newId())
     const key = prefixOf(topic) + this.#id
-    const revision = await this.#swap(key, encodeBatch(++this.#batchCount, messages), deadline)
-    const untilMs = this.#caller.clock.monotonicMs() + 1000 * STORED.ttlSeconds
+    const revision = await this.#swap(key, encodeBatch(++this.#batchCount, messages), timeout)
+    const untilMs = this.#rpc.clock.monotonicMs() + 1000 * STORED.ttlSeconds
     this.#known.delete(key)
     this.#known.set(key, { revision, untilMs })
     if (this.#known.size > KNOWN_KEYS_MAX) this.#known.delete(this.#known.keys().next().value!)
     return revision
   }
 
-  async #swap(key: string, batch: Uint8Array, deadline: Deadline): Promise<number> {
+  async #swap(key: string, batch: Uint8Array, timeout: CallTimeout): Promise<number> {
     const known = this.#known.get(key)
-    const isLive = known !== undefined && known.untilMs > this.#caller.clock.monotonicMs()
-    for (let ifRevision = isLive ? known.revision : 0; deadline.leftMs > 0; ) {
+    const isLive = known !== undefined && known.untilMs > this.#rpc.clock.monotonicMs()
+    for (let ifRevision = isLive ? known.revision : 0; timeout.leftMs > 0; ) {
       try {
-        return await this.#put(key, batch, ifRevision, deadline)
+        return await this.#put(key, batch, ifRevision, timeout)
       } catch (error) {
-        if (isInDoubt(error)) return this.#resolveDoubt({ key, batch, ifRevision, error }, deadline)
+        if (isInDoubt(error)) return this.#resolveDoubt({ key, batch, ifRevision, error }, timeout)
         if (!hasCode(error, 'CONDITION_FAILED')) throw error
       }
       // The key has expired or was evicted, or an earlier batch was applied after its timeout.
-      ifRevision = (await this.#keys.get(key, deadline.call)).revision
+      ifRevision = (await this.#keys.get(key, timeout.call)).revision
     }
-    throw this.#caller.timeoutError('the message could not be published in time')
+    throw this.#rpc.timeoutError('the message could not be published in time')
   }
 
   /** Finds the batch in the key or writes it again. Any failure leaves the outcome unknown. */
-  async #resolveDoubt(attempt: Attempt, deadline: Deadline): Promise<number> {
+  async #resolveDoubt(attempt: Attempt, timeout: CallTimeout): Promise<number> {
     const { key, batch, ifRevision } = attempt
-    while (deadline.leftMs > RETRY_MS && !this.#caller.isClosed) {
+    while (timeout.leftMs > RETRY_MS && !this.#rpc.isClosed) {
       try {
-        const { bytes, revision } = await this.#keys.get(key, deadline.call)
+        const { bytes, revision } = await this.#keys.get(key, timeout.call)
         if (bytes !== undefined && Buffer.compare(bytes, batch) === 0) return revision
         // Only an unchanged key proves that the batch was not applied and then evicted.
         if (revision === 0 || revision !== ifRevision) break
-        return await this.#put(key, batch, ifRevision, deadline)
+        return await this.#put(key, batch, ifRevision, timeout)
       } catch (error) {
         if (!isInDoubt(error) && !hasCode(error, 'CONDITION_FAILED')) {
           throw new RaftbaseError('OUTCOME_UNKNOWN', attempt.error.message, { cause: error })
         }
       }
-      await this.#caller.pause(RETRY_MS)
+      await this.#rpc.pause(RETRY_MS)
     }
     throw attempt.error
   }
 
-  async #put(key: string, batch: Uint8Array, ifRevision: number, deadline: Deadline) {
-    return (await this.#keys.put(key, batch, { ...STORED, ifRevision, ...deadline.call })).revision
+  async #put(key: string, batch: Uint8Array, ifRevision: number, timeout: CallTimeout) {
+    return (await this.#keys.put(key, batch, { ...STORED, ifRevision, ...timeout.call })).revision
   }
 }
 

@@ -8,7 +8,7 @@ import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Entry } from '../entry.ts'
-import type { Kind } from '../options.ts'
+import type { Validator } from '../options.ts'
 
 const FORMAT = 1
 const NUMBER_BYTES = 6
@@ -18,7 +18,7 @@ const LENGTH_BYTES = 4
 export const PUBLISHER_ID_LENGTH = 24
 const TOPIC_LENGTH_MAX = 1024
 
-export const TOPIC: Kind = {
+export const TOPIC: Validator = {
   accepted: `well-formed text of 1 to ${TOPIC_LENGTH_MAX} characters`,
   isValid: (value) =>
     typeof value === 'string' &&

@@ -4,11 +4,11 @@
 import { Buffer } from 'node:buffer'
 import { types } from 'node:util'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { type Caller, TIMEOUT_MS } from '../../client/caller.ts'
+import { type RpcClient, TIMEOUT_MS } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { type Value, valueBytes } from '../entry.ts'
 import type { Keys, Written } from '../keys.ts'
-import { Deadline } from '../membership.ts'
+import { CallTimeout } from '../call-timeout.ts'
 import { TIMER_MS_MAX } from '../signals.ts'
 import { BatchWriter } from './batch-writer.ts'
 
@@ -33,15 +33,15 @@ interface Pending {
 }
 
 export class Publisher {
-  readonly #caller: Caller
+  readonly #rpc: RpcClient
   readonly #writer: BatchWriter
   /** A topic has a queue for as long as `#drain` runs for it. A message leaves it once it settles. */
   readonly #queues = new Map<string, Set<Pending>>()
   #queuedBytes = 0
 
-  constructor(caller: Caller, keys: Keys) {
-    this.#caller = caller
-    this.#writer = new BatchWriter(caller, keys)
+  constructor(rpc: RpcClient, keys: Keys) {
+    this.#rpc = rpc
+    this.#writer = new BatchWriter(rpc, keys)
   }
 
   publish(topic: string, message: Value, options: CallOptions): Promise<Written> {
@@ -57,7 +57,7 @@ export class Publisher {
       const onAbort = (): void => pending.settle({ error: signal?.reason })
       const pending: Pending = {
         bytes,
-        deadlineMs: this.#caller.clock.monotonicMs() + timeoutMs,
+        deadlineMs: this.#rpc.clock.monotonicMs() + timeoutMs,
         writeDeadlineMs: undefined,
         settle: (outcome) => {
           if (!queue.delete(pending)) return
@@ -71,7 +71,7 @@ export class Publisher {
       const timer =
         timeoutMs > TIMER_MS_MAX
           ? undefined
-          : this.#caller.timers.after(timeoutMs, () => this.#timeOut(pending))
+          : this.#rpc.timers.after(timeoutMs, () => this.#timeOut(pending))
       signal?.addEventListener('abort', onAbort)
       queue.add(pending)
       this.#queuedBytes += bytes.length + OVERHEAD_BYTES
@@ -90,7 +90,7 @@ export class Publisher {
   /** Never rejects. */
   async #drain(topic: string, queue: Set<Pending>): Promise<void> {
     for (let countMax = BATCH_MESSAGES_MAX; ; ) {
-      await new Promise<void>((resolve) => this.#caller.timers.endOfTurn(resolve))
+      await new Promise<void>((resolve) => this.#rpc.timers.endOfTurn(resolve))
       if (queue.size === 0) break
       const batch = firstOf(queue, countMax)
       try {
@@ -117,15 +117,15 @@ export class Publisher {
   #write(topic: string, batch: readonly Pending[]): Promise<number> {
     const endMs = Math.max(...batch.map(({ deadlineMs }) => deadlineMs))
     for (const pending of batch) pending.writeDeadlineMs = endMs
-    const timeoutMs = endMs - this.#caller.clock.monotonicMs()
+    const timeoutMs = endMs - this.#rpc.clock.monotonicMs()
     const messages = batch.map(({ bytes }) => bytes)
-    return this.#writer.write(topic, messages, new Deadline(this.#caller, { timeoutMs }))
+    return this.#writer.write(topic, messages, new CallTimeout(this.#rpc, { timeoutMs }))
   }
 
   #requeue(batch: readonly Pending[]): void {
     for (const pending of batch) {
       pending.writeDeadlineMs = undefined
-      if (pending.deadlineMs <= this.#caller.clock.monotonicMs()) this.#timeOut(pending)
+      if (pending.deadlineMs <= this.#rpc.clock.monotonicMs()) this.#timeOut(pending)
     }
   }
 
@@ -134,8 +134,8 @@ export class Publisher {
     if (writeDeadlineMs !== undefined && writeDeadlineMs - deadlineMs < GRACE_MS) return
     const error =
       writeDeadlineMs === undefined
-        ? this.#caller.timeoutError('the message was not sent: earlier ones got no answer in time')
-        : this.#caller.timeoutError('no answer came in time', 'OUTCOME_UNKNOWN')
+        ? this.#rpc.timeoutError('the message was not sent: earlier ones got no answer in time')
+        : this.#rpc.timeoutError('no answer came in time', 'OUTCOME_UNKNOWN')
     pending.settle({ error })
   }
 }

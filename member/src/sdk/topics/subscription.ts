@@ -4,7 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { inspect } from 'node:util'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import { readerOf, Watch } from '../changes.ts'
 import type { Keys } from '../keys.ts'
 import { ownCloseOf } from '../own-close.ts'
@@ -61,12 +61,12 @@ export class Message {
 
 /** Starts a subscription at once. */
 export function subscribe(
-  caller: Caller,
+  rpc: RpcClient,
   keys: Keys,
   { topic, signal }: TopicOptions & { readonly topic: string },
 ): Subscription {
-  const watch = new Watch(caller, keys, { prefix: prefixOf(topic), signal })
-  return Object.assign(readerOf(watch, drain(watch, topic, ownCloseOf(caller))), {
+  const watch = new Watch(rpc, keys, { prefix: prefixOf(topic), signal })
+  return Object.assign(readerOf(watch, drain(watch, topic, ownCloseOf(rpc))), {
     started: watch.started,
   })
 }

@@ -3,7 +3,7 @@
 // token, but not the loss of its user's permissions or a change of its password.
 
 import type { Need } from '../../store/apply/state-machine.ts'
-import type { AuthRefusal, Caller } from '../../store/auth/auth-store.ts'
+import type { AuthRefusal, Principal } from '../../store/auth/auth-store.ts'
 import { METHOD_RULES } from '../../store/auth/permission-table.ts'
 import { type Credentials, OWN_WORK, ROOT, USER } from '../../store/node/auth-node.ts'
 import type { ServingMember } from '../../store/node/facade.ts'
@@ -12,7 +12,7 @@ import type { Call } from '../../net/grpc/connection.ts'
 export class CallPermissions {
   readonly #call: Call
   readonly #access: ServingMember['access']
-  #caller: Caller | undefined
+  #caller: Principal | undefined
 
   constructor(call: Call, { access }: Pick<ServingMember, 'access'>) {
     this.#call = call
@@ -20,7 +20,7 @@ export class CallPermissions {
   }
 
   /** The identity that the call's writes carry. It is undefined before the first check. */
-  get caller(): Caller | undefined {
+  get caller(): Principal | undefined {
     return this.#caller
   }
 

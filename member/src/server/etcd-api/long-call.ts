@@ -4,7 +4,7 @@
 
 import type { TimerHandle } from '../../../../lib/clock.ts'
 import type { Need } from '../../store/apply/state-machine.ts'
-import type { AuthRefusal, Caller } from '../../store/auth/auth-store.ts'
+import type { AuthRefusal, Principal } from '../../store/auth/auth-store.ts'
 import type { Slices } from '../../store/mvcc/store.ts'
 import type { ServingMember } from '../../store/node/facade.ts'
 import type { Writer } from '../../wire/writer.ts'
@@ -46,7 +46,7 @@ export interface LongRequest<Request> {
   /** The timeout of each step that goes through the log. */
   readonly timeoutMs: number
   /** The identity that the call's writes carry. */
-  readonly caller: Caller | undefined
+  readonly caller: Principal | undefined
   /** Throws unless the caller has the permission according to the local state. */
   mustHave(need: Need): void
   /** Runs `work` as a costly read. Rejects if the read is refused or the call is over. */

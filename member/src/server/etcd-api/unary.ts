@@ -11,7 +11,7 @@ import type {
   ApplyResult,
   Need,
 } from '../../store/apply/state-machine.ts'
-import type { Caller } from '../../store/auth/auth-store.ts'
+import type { Principal } from '../../store/auth/auth-store.ts'
 import { atOnce, type Slices } from '../../store/mvcc/store.ts'
 import type { PendingProposal } from '../../store/node/requests/proposals.ts'
 import type { WaitingRead } from '../../store/node/requests/reads.ts'
@@ -144,7 +144,7 @@ export class UnaryCall<Request>
   }
 
   /** Undefined while authentication is off. */
-  get caller(): Caller | undefined {
+  get caller(): Principal | undefined {
     return this.#permissions?.caller
   }
 

@@ -6,7 +6,7 @@ import { errors, type JWTPayload, jwtVerify, SignJWT } from 'jose'
 import type { Clock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { JwtConfig } from '../../config/auth-config.ts'
-import type { Caller, SignedTokens, Verification } from '../../store/node/auth-node.ts'
+import type { Principal, SignedTokens, Verification } from '../../store/node/auth-node.ts'
 import type { VerifiedToken } from '../../wire/verified-token.ts'
 
 /** The oldest cached token is evicted first. */
@@ -40,7 +40,7 @@ export class Jwt implements SignedTokens {
     this.#verifyingKey = options.key.type === 'private' ? createPublicKey(options.key) : options.key
   }
 
-  async sign({ user: username, revision }: Caller): Promise<string | undefined> {
+  async sign({ user: username, revision }: Principal): Promise<string | undefined> {
     const { method: alg, key, ttlMs, clock } = this.#options
     if (key.type === 'public') return undefined
     const exp = Math.floor((clock.wallMs() + ttlMs) / 1000)

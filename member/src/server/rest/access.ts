@@ -10,7 +10,7 @@ import type { MemberNode } from '../../store/node/facade.ts'
 import { verifiedCommonName } from '../../net/tls/common-name.ts'
 import {
   type AuthNode,
-  type Caller,
+  type Principal,
   type Need,
   OWN_WORK,
   ROOT,
@@ -37,7 +37,7 @@ export class RequestAccess {
   readonly #node: MemberNode
   readonly #target: AccessRequest
   /** Undefined until the request is admitted, and while authentication is off. */
-  caller: Caller | undefined
+  caller: Principal | undefined
 
   constructor(node: MemberNode, target: AccessRequest) {
     this.#node = node
@@ -101,7 +101,7 @@ export class RequestAccess {
     return rule.operatorPresents === 'nothing' || presentsOperatorCertificate(request.socket)
   }
 
-  #identify(access: AuthNode, options: CallOptions): Promise<Caller | undefined> {
+  #identify(access: AuthNode, options: CallOptions): Promise<Principal | undefined> {
     const { headers, socket } = this.#target.request
     const given = parseAuthorization(headers.authorization)
     const need = needOf(this.#target)

@@ -18,7 +18,7 @@ import { addRequestHooks } from './hooks.ts'
 import { keyUpdateRoutes } from './routes/key-updates.ts'
 import { prefixRoutes } from './routes/keys.ts'
 import { keyRoutes } from './routes/kv.ts'
-import { RequestLedger, type RequestScope } from './ledger.ts'
+import { OpenRequests, type RequestScope } from './open-requests.ts'
 import { checkRestLimits, REST_LIMITS } from './limits.ts'
 import { memberRoutes } from './routes/members.ts'
 import { type RestMetrics, registerRestMetrics } from './metrics.ts'
@@ -73,11 +73,11 @@ export function createRestApp(options: RestAppOptions): RestApp {
   checkRestLimits(limits)
   const sockets = new Set<Socket>()
   const meters = registerRestMetrics(options.metrics, {
-    inFlight: () => ledger.inFlightCount,
-    heldBodyBytes: () => ledger.heldBytes,
+    inFlight: () => openRequests.inFlightCount,
+    heldBodyBytes: () => openRequests.heldBytes,
     openConnections: () => sockets.size,
   })
-  const ledger: RequestLedger = new RequestLedger({
+  const openRequests: OpenRequests = new OpenRequests({
     budget,
     pipelinedMax: limits.pipelinedMax,
     // Unlike the onResponse hook, this also runs for a request whose client has disconnected.
@@ -98,8 +98,8 @@ export function createRestApp(options: RestAppOptions): RestApp {
       log.debug(ended, 'request ended')
     },
   })
-  const gate = new Gate({ admission, ledger, limits, timers })
-  const services = { ...options, budget, limits, clock, timers, ledger, gate }
+  const gate = new Gate({ admission, openRequests, limits, timers })
+  const services = { ...options, budget, limits, clock, timers, openRequests, gate }
 
   const app = createServer(services, meters)
   drainOnClose(app, sockets, services)
@@ -139,7 +139,7 @@ function reportSlow(
   })
 }
 
-function createServer({ limits, ledger }: Services, meters: RestMetrics): FastifyInstance {
+function createServer({ limits, openRequests }: Services, meters: RestMetrics): FastifyInstance {
   const app = fastify({
     http: {
       maxHeaderSize: limits.headerBytesMax,
@@ -162,7 +162,8 @@ function createServer({ limits, ledger }: Services, meters: RestMetrics): Fastif
     clientErrorHandler({ code }, socket) {
       if (code !== 'ECONNRESET') {
         meters.malformedRequests.increment()
-        if (socket.writable && ledger.mayWriteRawError(socket)) socket.write(clientErrorText(code))
+        if (socket.writable && openRequests.mayWriteRawError(socket))
+          socket.write(clientErrorText(code))
       }
       socket.destroy()
     },
@@ -179,7 +180,7 @@ function createServer({ limits, ledger }: Services, meters: RestMetrics): Fastif
 
 /** Makes `close()` wait for every connection, including those that another server accepted. */
 function drainOnClose(app: FastifyInstance, sockets: Set<Socket>, services: Services): void {
-  const { limits, timers, ledger, log } = services
+  const { limits, timers, openRequests, log } = services
   let drained: Promise<unknown> | undefined
   app.server.on('connection', (socket: Socket) => {
     sockets.add(socket)
@@ -188,7 +189,7 @@ function drainOnClose(app: FastifyInstance, sockets: Set<Socket>, services: Serv
   app.addHook('preClose', async () => {
     const grace = timers.after(limits.closeGraceMs, () => {
       log.warn(
-        { requests: ledger.inFlightCount },
+        { requests: openRequests.inFlightCount },
         'closing REST connections after the grace period',
       )
       for (const socket of sockets) socket.destroy()

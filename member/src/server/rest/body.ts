@@ -10,14 +10,14 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { parseJson } from '../../../../lib/config/json-text.ts'
 import { decodeText } from '../../../../lib/config/text-file.ts'
 import type { Gate } from './gate.ts'
-import type { RequestLedger, RequestScope } from './ledger.ts'
+import type { OpenRequests, RequestScope } from './open-requests.ts'
 import type { Services } from './plugin.ts'
 
 const FIRST_BYTES = 16_384
 
 interface ReadBodyOptions {
   readonly scope: RequestScope
-  readonly ledger: RequestLedger
+  readonly openRequests: OpenRequests
   /** The longest body that is accepted. */
   readonly bodyBytesMax: number
   /** The limit as the client knows it, for the error. */
@@ -41,10 +41,18 @@ export function parseBodies(
 }
 
 /** Parses all bodies in a plugin as JSON. An empty body counts as an empty object. */
-export function parseJsonBodies(app: FastifyInstance, { limits, ledger, gate }: Services): void {
+export function parseJsonBodies(
+  app: FastifyInstance,
+  { limits, openRequests, gate }: Services,
+): void {
   const limitBytes = limits.jsonBytesMax
   parseBodies(app, async ({ scope }) => {
-    const bytes = await receiveBody(gate, { scope, ledger, limitBytes, bodyBytesMax: limitBytes })
+    const bytes = await receiveBody(gate, {
+      scope,
+      openRequests,
+      limitBytes,
+      bodyBytesMax: limitBytes,
+    })
     if (bytes.length === 0) return {}
     const decoded = decodeText(bytes)
     const parsed = decoded.ok ? parseJson(decoded.text) : decoded
@@ -72,7 +80,7 @@ function mayHaveArrived({ scope: { request }, bodyBytesMax }: ReadBodyOptions): 
  * listener or timer. Otherwise it reads nothing and returns undefined. Rejects as `readBody` does.
  */
 async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array | undefined> {
-  const { scope, ledger } = options
+  const { scope, openRequests } = options
   const { request } = scope
   const bytes = Number(request.headers['content-length'])
   scope.isReading = true
@@ -83,7 +91,7 @@ async function arrivedBody(options: ReadBodyOptions): Promise<Uint8Array | undef
   if (request.readableLength !== bytes) return undefined
   // Without a size, Node.js 26 gives only the first chunk.
   const body = request.read(bytes) as Uint8Array
-  if (!ledger.maybeHold(scope, bytes)) throw tooManyBodies()
+  if (!openRequests.maybeHold(scope, bytes)) throw tooManyBodies()
   return body
 }
 
@@ -179,8 +187,8 @@ class GrowingBody {
   }
 
   #grow(capacity: number): RaftbaseError | undefined {
-    const { ledger, scope } = this.#options
-    if (!ledger.maybeHold(scope, capacity - this.#buffer.length)) return tooManyBodies()
+    const { openRequests, scope } = this.#options
+    if (!openRequests.maybeHold(scope, capacity - this.#buffer.length)) return tooManyBodies()
     const grown = Buffer.allocUnsafe(capacity)
     grown.set(this.#buffer.subarray(0, this.#length))
     this.#buffer = grown

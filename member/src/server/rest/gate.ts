@@ -5,7 +5,7 @@
 import type { Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Admission, NotBegun } from '../../store/node/requests/admission.ts'
-import type { RequestLedger, RequestScope } from './ledger.ts'
+import type { OpenRequests, RequestScope } from './open-requests.ts'
 import type { RestLimits } from './limits.ts'
 import { parseDuration } from './target.ts'
 
@@ -16,7 +16,7 @@ const BODY_MS_MAX = 100
 
 interface GateOptions {
   readonly admission: Admission
-  readonly ledger: RequestLedger
+  readonly openRequests: OpenRequests
   readonly limits: RestLimits
   readonly timers: Timers
 }
@@ -36,27 +36,30 @@ export class Gate {
 
   /** Returns the refusal for a request that finds too many others in flight. */
   refusalOfCount(): RaftbaseError | undefined {
-    const { ledger, limits } = this.#options
-    return ledger.inFlightCount > limits.requestsInFlightMax ? this.#refusals.overloaded : undefined
+    const { openRequests, limits } = this.#options
+    return openRequests.inFlightCount > limits.requestsInFlightMax
+      ? this.#refusals.overloaded
+      : undefined
   }
 
   /** Counts the request towards the share of a confined user, or returns the refusal. */
   assign(scope: RequestScope, user: string | undefined): RaftbaseError | undefined {
-    const { ledger, limits } = this.#options
-    const fits = user === undefined || ledger.maybeAssign(scope, user, limits.requestsInFlightMax)
+    const { openRequests, limits } = this.#options
+    const fits =
+      user === undefined || openRequests.maybeAssign(scope, user, limits.requestsInFlightMax)
     return fits ? undefined : this.#refusals.overloaded
   }
 
   /** Calls `done` once the request has a slot, or with the reason why it will not get one. */
   pass(scope: RequestScope, done: (refusal?: Error) => void): void {
-    const { ledger } = this.#options
+    const { openRequests } = this.#options
     if (scope.isAborted) return done(this.#refusals.gone)
     if (this.#maybeEnter(scope)) return done()
     // Node.js buffers the beginning of the body while the request waits.
-    if (!ledger.maybeHold(scope, unreadBytes(scope))) return done(this.#refusals.overloaded)
+    if (!openRequests.maybeHold(scope, unreadBytes(scope))) return done(this.#refusals.overloaded)
     this.#wait(scope, done, (waitedMs) => {
       scope.waitedMs += waitedMs
-      ledger.release(scope)
+      openRequests.release(scope)
       // A request that fails at once admits the next one, so a direct call could overflow the stack.
       queueMicrotask(done)
     })

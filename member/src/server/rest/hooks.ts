@@ -10,7 +10,7 @@ import { requestedTimeoutMs } from './gate.ts'
 import type { Services } from './plugin.ts'
 
 export function addRequestHooks(app: FastifyInstance, services: Services): void {
-  const { ledger, gate, clock, limits, budget } = services
+  const { openRequests, gate, clock, limits, budget } = services
   let isClosing = false
   app.addHook('preClose', async () => {
     isClosing = true
@@ -24,7 +24,7 @@ export function addRequestHooks(app: FastifyInstance, services: Services): void 
   })
 
   app.addHook('onRequest', (request, reply, done) => {
-    const scope = ledger.enter(reply, clock.monotonicMs())
+    const scope = openRequests.enter(reply, clock.monotonicMs())
     request.scope = scope
     if (scope.disposition === 'ignored') {
       // The connection closes before this request's turn for a response.
@@ -65,7 +65,7 @@ export function addRequestHooks(app: FastifyInstance, services: Services): void 
     // No later hook is asynchronous, so Fastify has written or piped the payload by now. A stream
     // keeps its reservation until the request ends.
     if (payload instanceof Readable) payload.on('data', () => chargeResponse(budget, reply.raw))
-    else ledger.reserve(request.scope, 0)
+    else openRequests.reserve(request.scope, 0)
     chargeResponse(budget, reply.raw)
   })
 }

@@ -10,7 +10,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { UserShares } from '../../net/budget/user-shares.ts'
 import type { ByteBudget } from '../../net/budget/byte-budget.ts'
 import { slicesOfTexts } from '../../net/budget/sliced-writer.ts'
-import type { Caller } from '../../store/node/auth-node.ts'
+import type { Principal } from '../../store/node/auth-node.ts'
 import type {
   KeyChange,
   KeyChanges,
@@ -40,7 +40,7 @@ interface KeyStreamRequest {
   readonly prefix: Uint8Array
   /** The stream has the changes after this revision. The default is the current revision. */
   readonly since?: number
-  readonly caller?: Caller | undefined
+  readonly caller?: Principal | undefined
 }
 
 export class KeyStreams {

@@ -23,7 +23,7 @@ import type { SlowRequests } from '../../store/node/usage/slow-requests.ts'
 import type { RequestAccess } from './access.ts'
 import type { Application } from './application.ts'
 import type { Gate } from './gate.ts'
-import type { RequestLedger, RequestScope } from './ledger.ts'
+import type { OpenRequests, RequestScope } from './open-requests.ts'
 import type { RestLimits } from './limits.ts'
 
 export interface RestAppOptions {
@@ -48,7 +48,7 @@ export interface Services extends RestAppOptions {
   readonly limits: RestLimits
   readonly clock: Clock
   readonly timers: Timers
-  readonly ledger: RequestLedger
+  readonly openRequests: OpenRequests
   readonly gate: Gate
 }
 

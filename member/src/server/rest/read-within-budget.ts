@@ -3,7 +3,7 @@
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { SMALL_RESPONSE_BYTES } from '../../net/budget/account.ts'
-import type { RequestScope } from './ledger.ts'
+import type { RequestScope } from './open-requests.ts'
 import type { Services } from './plugin.ts'
 
 interface SizedRead<Result> {
@@ -15,7 +15,7 @@ interface SizedRead<Result> {
 /** The memory stays reserved until the response is written. Rejects if the client disconnects. */
 export async function readWithinBudget<Result>(
   scope: RequestScope,
-  { budget, ledger, gate }: Services,
+  { budget, openRequests, gate }: Services,
   { read, bytesOf }: SizedRead<Result>,
 ): Promise<Result> {
   const { request, response } = scope
@@ -25,7 +25,7 @@ export async function readWithinBudget<Result>(
     const isEarly = response.socket === null && bytes > SMALL_RESPONSE_BYTES
     if (isEarly && budget.responseBytes + bytes > budget.limitBytes / 8) return false
     if (scope.isAborted || !account.admit(bytes)) return false
-    ledger.reserve(scope, bytes)
+    openRequests.reserve(scope, bytes)
     return true
   }
   let bytes = 0
@@ -47,6 +47,6 @@ export async function readWithinBudget<Result>(
   })
   const result = await read()
   // The keys may have grown meanwhile.
-  if (!scope.isAborted) ledger.reserve(scope, bytesOf(result))
+  if (!scope.isAborted) openRequests.reserve(scope, bytesOf(result))
   return result
 }

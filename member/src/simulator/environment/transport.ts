@@ -19,7 +19,8 @@ import {
   type KnownMembers,
 } from '../../store/transport/handshake.ts'
 import { DEFAULT_TRANSPORT_LIMITS, type PeerIdentity } from '../../store/transport/options.ts'
-import { encodeNodeMessage, encodePeerMessage } from '../../wire/raft-codec.ts'
+import { encodeNodeMessage } from '../../store/transport/node-codec.ts'
+import { encodePeerMessage } from '../../wire/raft-codec.ts'
 import type { Endpoint, SimNetwork, Stream } from './network.ts'
 import type { SimProcess } from './process.ts'
 import { SnapshotStream } from './snapshot-stream.ts'

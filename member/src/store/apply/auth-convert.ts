@@ -5,7 +5,7 @@ import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
 import {
   type AuthChange,
   type AuthState,
-  type Caller,
+  type Principal,
   type Permission,
   PERMISSION_TYPES,
 } from '../auth/auth-store.ts'
@@ -28,7 +28,7 @@ const ACTIONS = [
   'revokePermission',
 ] as const satisfies readonly AuthChange['action'][]
 
-export function fromCaller({ user, revision, isPinned, isOwn }: Caller): wire.Caller {
+export function fromCaller({ user, revision, isPinned, isOwn }: Principal): wire.Principal {
   return { user, revision, isPinned: isPinned === true, isOwn: isOwn === true }
 }
 

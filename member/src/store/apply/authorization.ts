@@ -5,7 +5,7 @@ import { unreachable } from '../../../../lib/assert.ts'
 import type {
   AuthRefusal,
   AuthStore,
-  Caller,
+  Principal,
   KeyRange,
   UserPermissions,
 } from '../auth/auth-store.ts'
@@ -24,7 +24,7 @@ export interface AuthorizationState {
  */
 export function refusalOfNeed(
   { auth, store }: AuthorizationState,
-  caller: Caller | undefined,
+  caller: Principal | undefined,
   need: Need,
 ): AuthRefusal | undefined {
   if (!auth.isEnabled || caller?.isOwn === true) return undefined
@@ -46,7 +46,7 @@ export function refusalOfNeed(
 /** Acts as `refusalOfNeed`, for all permissions that the request needs. */
 export function refusalOfRequest(
   state: AuthorizationState,
-  caller: Caller | undefined,
+  caller: Principal | undefined,
   request: RequestBody,
 ): AuthRefusal | undefined {
   if (!state.auth.isEnabled) return undefined

@@ -1,6 +1,6 @@
 // The outcome of applying a request, which is the same on all members.
 
-import type { AuthRefusal, Caller } from '../auth/auth-store.ts'
+import type { AuthRefusal, Principal } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { DeleteResult, PutResult, RefusalReason, TxnResult } from '../mvcc/store.ts'
 import type { ConfState } from '../../wire/raft-types.ts'
@@ -96,7 +96,7 @@ export type ApplyOutcome =
   | ({
       readonly type: 'leaseGrant'
       readonly revision: number
-      readonly caller?: Caller | undefined
+      readonly caller?: Principal | undefined
     } & LeaseGrant)
   /** `revision` is the store's revision after the lease's keys were deleted. */
   | { readonly type: 'leaseRevoke'; readonly id: string; readonly revision: number }
@@ -105,7 +105,7 @@ export type ApplyOutcome =
   /** A user or role has changed, or authentication was turned on or off. */
   | { readonly type: 'auth' }
   /** The outcome includes the log position of the login's entry. */
-  | ({ readonly type: 'login'; readonly caller: Caller } & Login & LogPosition)
+  | ({ readonly type: 'login'; readonly caller: Principal } & Login & LogPosition)
   /** Nothing has changed. The revisions are the store's at that time. */
   | {
       readonly type: 'refused'

@@ -4,7 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import { unreachable } from '../../../../lib/assert.ts'
-import type { Caller } from '../auth/auth-store.ts'
+import type { Principal } from '../auth/auth-store.ts'
 import type { Interval, PutRequest, TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import * as wire from '../../wire/request.gen.ts'
@@ -100,7 +100,7 @@ interface ReplicatedRequest {
   /** The default is 2 GiB. Infinity means no quota. */
   readonly quotaBytes?: number
   /** A request without a caller is anonymous, and is refused while authentication is on. */
-  readonly caller?: Caller | undefined
+  readonly caller?: Principal | undefined
   /** Members leave this out: the leader adds it with `RequestEncoder.stamp`. */
   readonly timeMs?: number
   readonly request: RequestBody
@@ -112,7 +112,7 @@ export interface DecodedRequest {
   readonly sequence: number
   readonly quotaBytes: number
   readonly level: number
-  readonly caller: Caller | undefined
+  readonly caller: Principal | undefined
   /** The leader's timestamp, or 0 if the entry has the time of the one before. */
   readonly timeMs: number
   /** This is undefined if this version does not know the request. */

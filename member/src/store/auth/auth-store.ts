@@ -10,7 +10,7 @@ import {
   type AuthChange,
   type AuthRefusal,
   type AuthState,
-  type Caller,
+  type Principal,
   type Role,
   type RoleChange,
   ROOT_NAME,
@@ -19,7 +19,7 @@ import {
 } from './records.ts'
 
 export { isValidRange, type KeyRange, type Permission, PERMISSION_TYPES } from './permissions.ts'
-export type { AuthChange, AuthRefusal, AuthState, Caller } from './records.ts'
+export type { AuthChange, AuthRefusal, AuthState, Principal } from './records.ts'
 export { ROOT_NAME } from './records.ts'
 
 /** The limit for all users and roles together, because every snapshot has them in its header. */
@@ -99,7 +99,7 @@ export class AuthStore {
    * Returns true if the user was deleted, the password was changed or authentication was turned off
    * since the caller's login.
    */
-  isVoid({ user, revision }: Caller): boolean {
+  isVoid({ user, revision }: Principal): boolean {
     if (revision === 0) return false
     const passwordRevision = this.#users.get(user)?.passwordRevision ?? Infinity
     return revision < passwordRevision || revision < this.#disabledRevision

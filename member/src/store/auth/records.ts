@@ -42,7 +42,7 @@ export interface AuthState {
 }
 
 /** The identity that makes a request. */
-export interface Caller {
+export interface Principal {
   readonly user: string
   /** The auth revision at which the password was checked; 0 for a certificate. */
   readonly revision: number

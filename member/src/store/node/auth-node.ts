@@ -4,18 +4,18 @@
 
 import type { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Need as NeedOfState } from '../apply/state-machine.ts'
-import type { Caller as CallerOfState } from '../auth/auth-store.ts'
+import type { Principal as PrincipalOfState } from '../auth/auth-store.ts'
 import type { VerifiedToken } from '../../wire/verified-token.ts'
 import type { CallOptions } from './types.ts'
 
-export type Caller = CallerOfState
+export type Principal = PrincipalOfState
 export type Need = NeedOfState
 
 export const USER: Need = { type: 'user' }
 export const ROOT: Need = { type: 'root' }
 
 /** The caller of a member's own work: probes, compactions and lease expiry. */
-export const OWN_WORK: Caller = { user: '', revision: 0, isOwn: true }
+export const OWN_WORK: Principal = { user: '', revision: 0, isOwn: true }
 
 /** A token takes precedence over a certificate. */
 export interface Credentials {
@@ -38,17 +38,17 @@ export interface AuthNode {
    * Returns the caller, or undefined while authentication is off. It needs no majority, but catches
    * up with the leader before it rejects with UNAUTHENTICATED or PERMISSION_DENIED.
    */
-  admit(credentials: Credentials, need: Need): Promise<Caller | undefined>
+  admit(credentials: Credentials, need: Need): Promise<Principal | undefined>
   /** Works like `admit` and writes nothing to the log. Also rejects with OVERLOADED and TIMEOUT. */
   admitByPassword(
     login: NameAndPassword,
     need: Need,
     options: CallOptions,
-  ): Promise<Caller | undefined>
+  ): Promise<Principal | undefined>
   /** Returns the caller's name if it may use only a share of the limits that clients have in common. */
-  confinedUser(caller: Caller | undefined): string | undefined
+  confinedUser(caller: Principal | undefined): string | undefined
   /** Returns why the local state denies the caller, or undefined if the caller is allowed. */
-  errorOf(caller: Caller | undefined, need: Need): RaftbaseError | undefined
+  errorOf(caller: Principal | undefined, need: Need): RaftbaseError | undefined
   /**
    * Calls `listener` after each change of users, roles or `isEnabled`, before watchers are notified
    * of any later write. Returns a function that unsubscribes. The listener must not throw.
@@ -69,7 +69,7 @@ export interface Passwords {
 /** Tokens that any member can check by their signature. */
 export interface SignedTokens {
   /** Resolves with undefined if this member has no private key. */
-  sign(caller: Caller): Promise<string | undefined>
+  sign(caller: Principal): Promise<string | undefined>
   /** Returns undefined for a forged or malformed token. May reject with OVERLOADED. */
   verify(token: string): Verification
 }

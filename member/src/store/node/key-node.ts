@@ -4,7 +4,7 @@
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { IncrementRequest, TouchRequest } from '../apply/request.ts'
 import type { IncrementResult, TouchResult } from '../apply/state-machine.ts'
-import type { Caller } from './auth-node.ts'
+import type { Principal } from './auth-node.ts'
 import type { CallOptions, Consistency, DeleteResult, KeyValue, PutResult } from './types.ts'
 
 export interface ListRequest {
@@ -113,7 +113,7 @@ export interface KeyNode {
     request: {
       readonly prefix: Uint8Array
       readonly since?: number
-      readonly caller?: Caller | undefined
+      readonly caller?: Principal | undefined
     },
     listener: KeyListener,
   ): KeyWatch

@@ -1,7 +1,7 @@
 // The requests, results and status records that cross the member's façade (facade.ts).
 
 import type { TlsStatus } from '../../net/tls/holder.ts'
-import type { Caller } from '../auth/auth-store.ts'
+import type { Principal } from '../auth/auth-store.ts'
 import type { KeyValue as StoredKeyValue } from '../mvcc/store.ts'
 import type { MemberId, Role } from '../../wire/raft-types.ts'
 import type { DisposableUsage } from '../../wire/disposable.ts'
@@ -118,7 +118,7 @@ export interface CallOptions {
    * See auth-node.ts. While authentication is on, requests for keys and snapshots are denied
    * without a caller.
    */
-  readonly caller?: Caller | undefined
+  readonly caller?: Principal | undefined
 }
 
 /**

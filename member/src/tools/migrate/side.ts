@@ -4,7 +4,7 @@
 
 import { type Clock, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { SYSTEM_DEPENDENCIES } from '../../client/caller.ts'
+import { SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import type { Channel, StreamingCall, Listener } from '../../client/channel.ts'
 import type { Credentials } from '../../client/credentials.ts'
 import { Http2Channel } from '../../client/http2-channel.ts'

@@ -7,7 +7,7 @@ import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { showTime } from '../../../../lib/point-in-time.ts'
 import { DEADLINE_LEVEL } from '../../store/apply/request.ts'
 import type { ReadDeadlines } from '../../client/bulk/deadlines.ts'
-import type { Caller } from '../../client/caller.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
 import { dial } from '../../client/dial.ts'
 import { DEADLINES, RANGE, type Method } from '../../client/methods.ts'
 import { isLoopback, isWildcard } from '../../config/address.ts'
@@ -44,7 +44,7 @@ export class Cluster {
   /** The URL that responded last comes first. */
   #apiUrls: readonly string[]
   #identity: Revision | undefined
-  #caller: Caller | undefined
+  #rpc: RpcClient | undefined
   /** The cluster's time minus the monotonic time. */
   #timeOffsetMs = 0
   #lacksDeadlines = false
@@ -65,8 +65,8 @@ export class Cluster {
   }
 
   /** This is available after `connect`. */
-  get caller(): Caller {
-    return this.#caller!
+  get rpc(): RpcClient {
+    return this.#rpc!
   }
 
   /**
@@ -89,8 +89,8 @@ export class Cluster {
       })
       const verified = urls.filter((url) => !failed.some((one) => one.url === url))
       if (verified.length > 0) {
-        this.#caller?.close()
-        this.#caller = this.#dial(verified)
+        this.#rpc?.close()
+        this.#rpc = this.#dial(verified)
         this.#timeOffsetMs = Date.parse(after.time) - systemClock.monotonicMs()
         return after
       }
@@ -116,7 +116,7 @@ export class Cluster {
     method: Method<Request, Response>,
     request: Request,
   ): Promise<Response> {
-    const response = await this.caller.call(method, request, { timeoutMs: this.timeoutMs })
+    const response = await this.rpc.call(method, request, { timeoutMs: this.timeoutMs })
     if (!this.#hasOwnId(response.header)) throw mismatch()
     return response
   }
@@ -142,7 +142,7 @@ export class Cluster {
   }
 
   close(): void {
-    this.#caller?.close()
+    this.#rpc?.close()
     this.#rest.close()
   }
 
@@ -160,15 +160,15 @@ export class Cluster {
   }
 
   async #probe(url: string, key: Uint8Array): Promise<ResponseHeader> {
-    const caller = this.#dial([url])
+    const rpc = this.#dial([url])
     try {
       const request = newRangeRequest({ key, countOnly: true })
       const timeoutMs = Math.min(this.timeoutMs, ATTEMPT_MS)
-      const { header } = await caller.call({ ...RANGE, isSentOnce: true }, request, { timeoutMs })
+      const { header } = await rpc.call({ ...RANGE, isSentOnce: true }, request, { timeoutMs })
       if (header === undefined) throw mismatch()
       return header
     } finally {
-      caller.close()
+      rpc.close()
     }
   }
 
@@ -176,7 +176,7 @@ export class Cluster {
     return header?.clusterId === BigInt(`0x${this.#identity!.clusterId}`)
   }
 
-  #dial(urls: readonly string[]): Caller {
+  #dial(urls: readonly string[]): RpcClient {
     const { tls, login } = this.#access
     return dial(urls, {
       credentials: defined({

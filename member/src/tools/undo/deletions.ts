@@ -47,7 +47,7 @@ export async function markDeletedSince(cluster: Cluster, plan: Plan): Promise<bo
         const message = `the changes since revision ${plan.fromRevision} could not be read (${reason}): try again with a longer --timeout`
         throw new RaftbaseError('TIMEOUT', message)
       }
-      await cluster.caller.pause(POLL_MS)
+      await cluster.rpc.pause(POLL_MS)
     }
   }
   return firstRevision === plan.fromRevision + 1
@@ -81,7 +81,7 @@ async function search(
       resolve({ kind: 'complete' })
     }
   }
-  const call = cluster.caller.listen(WATCH_PATH, create, {
+  const call = cluster.rpc.listen(WATCH_PATH, create, {
     opened: (send) => timers.push(systemTimers.every(POLL_MS, () => send(progress))),
     message: (bytes) => {
       try {

@@ -8,7 +8,7 @@ import type { RequestBody } from '../../../../member/src/store/apply/request.ts'
 import { type AuthChange, AuthStore } from '../../../../member/src/store/auth/auth-store.ts'
 import { Store } from '../../../../member/src/store/mvcc/store.ts'
 import {
-  type Caller,
+  type Principal,
   ROOT,
   type SignedTokens,
   USER,
@@ -34,7 +34,7 @@ const NEW_PASSWORD = {
 const permission = { type: 'read', key: Buffer.from('a'), rangeEnd: Buffer.from('b') } as const
 const SIGNED: SignedTokens = {
   sign: async (caller) => JSON.stringify({ ...caller, isPinned: true }),
-  verify: (token) => ({ caller: JSON.parse(token) as Caller, expiresMs: Infinity }),
+  verify: (token) => ({ caller: JSON.parse(token) as Principal, expiresMs: Infinity }),
 }
 
 /** A password is its own hash here. */
@@ -211,7 +211,7 @@ test('a signed token is valid for keys although something else changed while its
   await confirm()
   const token = await loggedIn
   const verified = await access.verify({ token })
-  const caller = access.identify({ token }, verified) as Caller
+  const caller = access.identify({ token }, verified) as Principal
   expect(access.refusalOf(caller, { type: 'read', key: permission.key })).toBeUndefined()
   change(NEW_PASSWORD)
   expect(access.identify({ token }, verified)).toBe('oldRevision')

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { RequestBody } from '../../../../member/src/store/apply/request.ts'
 import { StateMachineRestorer } from '../../../../member/src/store/apply/state-restorer.ts'
-import type { Caller } from '../../../../member/src/store/auth/auth-store.ts'
+import type { Principal } from '../../../../member/src/store/auth/auth-store.ts'
 import { atOnce } from '../../../../member/src/store/mvcc/store.ts'
 import { hashState } from '../../../../member/src/store/node/state-check/state-hash.ts'
 import type { NodeSettings } from '../../../../member/src/store/node/settings.ts'
@@ -28,7 +28,7 @@ function puts(count: number, keyOf: (i: number) => string = () => 'k'): RequestB
   return Array.from({ length: count }, (_, i) => put(keyOf(i)))
 }
 
-function send({ member }: Host, body: RequestBody, caller?: Caller): Promise<void> {
+function send({ member }: Host, body: RequestBody, caller?: Principal): Promise<void> {
   return member!.requests.propose(body, { timeoutMs: 5000, caller }, ({ outcome }) => {
     if (outcome.type !== 'refused') return
     throw new RaftbaseError(outcome.reason === 'noSpace' ? 'NO_SPACE' : 'INTERNAL', outcome.reason)

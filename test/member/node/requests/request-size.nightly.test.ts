@@ -10,7 +10,8 @@ import { initialMembershipOf } from '../../../../member/src/store/node/start/rec
 import { FRAME_HEADER_BYTES } from '../../../../member/src/store/transport/frame.ts'
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../../member/src/store/transport/options.ts'
 import { RecordEncoder } from '../../../../member/src/store/wal/record.ts'
-import { encodeNodeMessage, encodePeerMessage } from '../../../../member/src/wire/raft-codec.ts'
+import { encodeNodeMessage } from '../../../../member/src/store/transport/node-codec.ts'
+import { encodePeerMessage } from '../../../../member/src/wire/raft-codec.ts'
 import { defaultSettings } from '../../../support/member-cluster.ts'
 import { MEMBER_IDS, ORIGIN } from '../../apply/random-requests.ts'
 

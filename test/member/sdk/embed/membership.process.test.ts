@@ -11,7 +11,8 @@ import {
   type MemberOptions,
   startMember,
 } from '../../../../member/src/sdk/index.ts'
-import { Deadline, removeById } from '../../../../member/src/sdk/membership.ts'
+import { CallTimeout } from '../../../../member/src/sdk/call-timeout.ts'
+import { removeById } from '../../../../member/src/sdk/membership.ts'
 import { loadSnapshot } from '../../../../member/src/store/node/snapshots/restore.ts'
 import { DiskFileSystem } from '../../../../member/src/store/wal/disk.ts'
 import { testCa, leaf } from '../../../support/certificates.ts'
@@ -59,9 +60,9 @@ test('a join continues after a crash, and a wiped voter returns only under a new
   expect(await codeOf(startMember({ ...second, apiAddr: initial.apiAddr }))).toBe('ADDRESS_IN_USE')
 
   // A program that crashed right after registering leaves this behind.
-  const caller = dial(endpoints, {})
-  await caller.call(MEMBER_ADD, { peerURLs: [String(second.peerUrl)], isLearner: false }, SLOW)
-  caller.close()
+  const rpc = dial(endpoints, {})
+  await rpc.call(MEMBER_ADD, { peerURLs: [String(second.peerUrl)], isLearner: false }, SLOW)
+  rpc.close()
   await using n2 = await startMember(second)
   expect([(await n2.kv.get('a', SLOW)).value, await namesAt(n1)]).toEqual(['1', ['n1', 'n2']])
 
@@ -155,9 +156,9 @@ test('a join continues at a corrected address, and of two that leave the last le
 
   // This is the step of `leave` that follows its look at the members.
   await n2.leave(SLOW)
-  const caller = dial([endpoints], {})
-  const removal = removeById(caller, n1.state!.status.memberId!, new Deadline(caller, {}))
-  await expect(removal.finally(() => caller.close())).rejects.toThrow('the last voter')
+  const rpc = dial([endpoints], {})
+  const removal = removeById(rpc, n1.state!.status.memberId!, new CallTimeout(rpc, {}))
+  await expect(removal.finally(() => rpc.close())).rejects.toThrow('the last voter')
 }, 180_000)
 
 // Only Linux has more than one loopback address by default.

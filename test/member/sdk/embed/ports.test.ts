@@ -5,7 +5,7 @@ import { getEventListeners } from 'node:events'
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../../../member/src/client/rpc-client.ts'
 import { Outbox } from '../../../../member/src/sdk/embed/outbox.ts'
 import { PortCalls } from '../../../../member/src/sdk/embed/port-calls.ts'
 import { PortChannel } from '../../../../member/src/sdk/embed/port-channel.ts'
@@ -242,12 +242,12 @@ test('when the member has stopped, every call ends and no new one starts', async
 
 test('a write in flight when the member fails has an unknown outcome, and a later one is not applied', async () => {
   const { channel } = setUp(() => undefined)
-  const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
+  const rpc = new RpcClient(channel, SYSTEM_DEPENDENCIES)
   const write = { path: '/a/B', encode: () => Buffer.from('x'), decode() {}, isIdempotent: false }
-  const calls = [caller.call(write, {}), caller.call({ ...write, isRead: true }, {})]
+  const calls = [rpc.call(write, {}), rpc.call({ ...write, isRead: true }, {})]
   await setImmediate()
   channel.close()
-  expect(await Promise.allSettled([...calls, caller.call(write, {})])).toMatchObject(
+  expect(await Promise.allSettled([...calls, rpc.call(write, {})])).toMatchObject(
     ['OUTCOME_UNKNOWN', 'SHUTTING_DOWN', 'SHUTTING_DOWN'].map((code) => ({ reason: { code } })),
   )
 })

@@ -3,7 +3,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { systemTimers } from '../../../../lib/clock.ts'
-import { Caller, SYSTEM_DEPENDENCIES } from '../../../../member/src/client/caller.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../../../member/src/client/rpc-client.ts'
 import type { Channel, Listener } from '../../../../member/src/client/channel.ts'
 import { Http2Channel } from '../../../../member/src/client/http2-channel.ts'
 import { Keys } from '../../../../member/src/sdk/keys.ts'
@@ -51,11 +51,8 @@ test("a lagging machine reports its command's outcome as unknown, and reaches th
   const open = async (): Promise<[Machine<{ sum: number }, number, number>, DeafChannel]> => {
     const channel = new DeafChannel({ endpoints, credentials: {}, timers: systemTimers, first: 0 })
     onTestFinished(() => channel.close())
-    const caller = new Caller(channel, SYSTEM_DEPENDENCIES)
-    return [
-      await Machine.open(caller, new Keys(caller), SUM, { snapshotEvery: SNAPSHOT_EVERY }),
-      channel,
-    ]
+    const rpc = new RpcClient(channel, SYSTEM_DEPENDENCIES)
+    return [await Machine.open(rpc, new Keys(rpc), SUM, { snapshotEvery: SNAPSHOT_EVERY }), channel]
   }
   const [behind, channel] = await open()
   const [other] = await open()

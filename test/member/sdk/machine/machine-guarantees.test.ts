@@ -26,7 +26,7 @@ function scene<State, Command, Result>(
   const program = new Program(new ApplyingMember({ level }))
   const open = (snapshotEvery?: number) =>
     Machine.open(
-      program.caller,
+      program.rpc,
       program.cluster.kv,
       { name: 'm', version: 1, ...rules },
       { snapshotEvery },
@@ -295,7 +295,7 @@ test('stored entries give the same random numbers and digest in every release', 
     apply: (state, n: number, _version, { random, setTimer }) =>
       setTimer('t', state.push(random()), n),
   })
-  program.caller.newId = () => 'id'
+  program.rpc.newId = () => 'id'
   program.member.timers.wallMs = () => 1000
   await (await open(1)).propose(7)
   await program.pass(0)

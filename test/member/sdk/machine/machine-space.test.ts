@@ -29,11 +29,11 @@ test('twice the quota passes through a machine, and other keys keep their histor
 test('a program frees the commands and history that an earlier one has left behind', async () => {
   const member = new ApplyingMember({ level: 2 })
   const [first, second] = [new Program(member), new Program(member)]
-  const machine = await Machine.open(first.caller, first.cluster.kv, COUNTER, { snapshotEvery: 5 })
+  const machine = await Machine.open(first.rpc, first.cluster.kv, COUNTER, { snapshotEvery: 5 })
   // The first program ends between storing its snapshot and deleting the commands.
   first.intercept = async (_method, send) => {
     const reply = await send()
-    if (member.store.get(Buffer.from(`machine/${COUNTER.name}/v2/head`))) first.caller.close()
+    if (member.store.get(Buffer.from(`machine/${COUNTER.name}/v2/head`))) first.rpc.close()
     return reply
   }
   for (let i = 0; i < 5; i++) await machine.propose('')

@@ -22,8 +22,8 @@ function list(version = 1): MachineDefinition<Set<string>, string, number> {
   }
 }
 
-function open({ caller, cluster }: Program, snapshotEvery = 1000, version = 1) {
-  return Machine.open(caller, cluster.kv, list(version), { snapshotEvery })
+function open({ rpc, cluster }: Program, snapshotEvery = 1000, version = 1) {
+  return Machine.open(rpc, cluster.kv, list(version), { snapshotEvery })
 }
 
 function joined(state: ReadonlySet<string>): string {
@@ -63,7 +63,7 @@ describe.each([1, 2])('in format %i', (level) => {
           await other.propose(command)
           await pass(program.member.timers, 400_000, 400_000)
         }
-        void program.caller.pause(200).then(() => program.disconnect())
+        void program.rpc.pause(200).then(() => program.disconnect())
         void program.pass(1000)
         return LOST
       })
@@ -128,12 +128,12 @@ describe.each([1, 2])('in format %i', (level) => {
       const prng = new SeededPrng(seed)
       const definition = { ...list(), initial: () => new Set(['aä€'.repeat(100_000)]) }
       const start = () =>
-        Machine.open(program.caller, program.cluster.kv, definition, { snapshotEvery: 2 })
+        Machine.open(program.rpc, program.cluster.kv, definition, { snapshotEvery: 2 })
       const machines = [await start(), await start()]
       program.intercept = async (_method, send) => {
         const fate = prng.next(12)
         if (fate === 0) return LOST
-        if (fate === 1) await program.caller.pause(3000)
+        if (fate === 1) await program.rpc.pause(3000)
         const reply = await send()
         return fate === 2 ? LOST : reply
       }
@@ -188,7 +188,7 @@ test('each missing machine is reported once, even after a scan that failed or wa
   const program = new Program()
   const reported: string[] = []
   let isInterested = false
-  const machines = new MissingMachines(program.caller, {
+  const machines = new MissingMachines(program.rpc, {
     isInterested: () => isInterested,
     missing: (name) => reported.push(name),
     scanFailed: () => reported.push('failed'),

@@ -17,7 +17,7 @@ function scene(host: MachineHost = {}, level = 2) {
       apply: (state: { sum: number }, _command: string) => (state.sum += step),
     }
     const roster = { name, voters: () => ['a', 'b', 'c'] }
-    const machine = await Machine.open(program.caller, program.cluster.kv, definition, {
+    const machine = await Machine.open(program.rpc, program.cluster.kv, definition, {
       ...host,
       roster,
     })

@@ -4,9 +4,9 @@
 
 /** @ts-ignore The published declarations must also compile where this library is missing. */
 import type { IQueueBackend } from 'bullmq'
-import type { Kinds } from '../../options.ts'
+import type { Validators } from '../../options.ts'
 import {
-  ADAPTER_KINDS,
+  ADAPTER_VALIDATORS,
   type AdapterOptions,
   checkAdapterArguments,
   type ClusterSource,
@@ -37,7 +37,7 @@ export type QueueBackendFactory = (
 ) => IQueueBackend
 
 const ADAPTER = 'raftbase/bullmq'
-const KINDS: Kinds<BackendOptions> = {
+const VALIDATORS: Validators<BackendOptions> = {
   name: {
     accepted: 'text that is not empty, without a slash',
     isValid: (value) => typeof value === 'string' && /^[^/]+$/.test(value),
@@ -47,8 +47,8 @@ const KINDS: Kinds<BackendOptions> = {
     accepted: 'a number of milliseconds above 0, up to 300,000',
     isValid: (value) => typeof value === 'number' && value > 0 && value <= 300_000,
   },
-  logger: ADAPTER_KINDS.logger,
-  checkVersion: ADAPTER_KINDS.checkVersion,
+  logger: ADAPTER_VALIDATORS.logger,
+  checkVersion: ADAPTER_VALIDATORS.checkVersion,
 }
 
 /**
@@ -59,7 +59,7 @@ export function createBackend(
   cluster: ClusterSource,
   options: BackendOptions = {},
 ): QueueBackendFactory {
-  checkAdapterArguments(ADAPTER, cluster, options, KINDS)
+  checkAdapterArguments(ADAPTER, cluster, options, VALIDATORS)
   checkVersion(ADAPTER, ['bullmq'], options)
   const { name = 'bullmq', timeoutMs = 10_000, logger } = options
   const store = new Store(

@@ -7,9 +7,9 @@ import { systemClock } from '../../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
-import { checkArgument, type Kind } from '../../options.ts'
+import { checkArgument, type Validator } from '../../options.ts'
 import {
-  ADAPTER_KINDS,
+  ADAPTER_VALIDATORS,
   type AdapterOptions,
   checkAdapterArguments,
   type ClusterSource,
@@ -33,7 +33,7 @@ const BATCH_KEYS = 256
 const NAMESPACE = { key: ALL_KEYS, hasSteps: false } as const
 /** A new cluster refuses a TTL with LEVEL_UNSUPPORTED until all its members have started. */
 const CANNOT_STORE = ['REQUEST_TOO_LARGE', 'NO_SPACE', 'LEVEL_UNSUPPORTED'] as const
-const SERIALIZED: Kind = {
+const SERIALIZED: Validator = {
   accepted: "text: leave Keyv's serialization on",
   isValid: (value) => typeof value === 'string',
 }
@@ -55,7 +55,7 @@ export class KeyvRaftbase {
   #ownerCount = 0
 
   constructor(cluster: ClusterSource, options: AdapterOptions = {}) {
-    checkAdapterArguments('KeyvRaftbase', cluster, options, ADAPTER_KINDS)
+    checkAdapterArguments('KeyvRaftbase', cluster, options, ADAPTER_VALIDATORS)
     checkVersion('KeyvRaftbase', ['keyv'], options)
     const { prefix = 'cache/' } = options
     this.#root = prefix

@@ -5,8 +5,8 @@ import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import type { CallOptions } from '../../../client/channel.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
-import type { Kinds } from '../../options.ts'
-import { ADAPTER_KINDS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'
+import type { Validators } from '../../options.ts'
+import { ADAPTER_VALIDATORS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'
 import { boundedKey, digestOf, keySegment } from '../bounded-key.ts'
 import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
 import { type Access, ALL_KEYS } from '../operation-order.ts'
@@ -19,12 +19,12 @@ export interface RateLimitOptions extends AdapterOptions {
   readonly whenUnavailable?: 'allow' | 'refuse' | undefined
 }
 
-export const RATE_LIMIT_KINDS: Kinds<RateLimitOptions> = {
+export const RATE_LIMIT_VALIDATORS: Validators<RateLimitOptions> = {
   whenUnavailable: {
     accepted: "'allow' or 'refuse'",
     isValid: (value) => value === 'allow' || value === 'refuse',
   },
-  ...ADAPTER_KINDS,
+  ...ADAPTER_VALIDATORS,
 }
 
 export interface Count {

@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
-import { type Kinds, NAME } from '../../options.ts'
+import { type Validators, NAME } from '../../options.ts'
 import { checkAdapterArguments, type ClusterSource } from '../adapter-options.ts'
 import { checkVersion } from '../versions.ts'
 import {
@@ -10,7 +10,7 @@ import {
   Counters,
   counterKey,
   ifUnavailable,
-  RATE_LIMIT_KINDS,
+  RATE_LIMIT_VALIDATORS,
   type RateLimitOptions,
   refusalFor,
 } from './counters.ts'
@@ -37,7 +37,7 @@ export interface ExpressHits {
   resetTime: Date
 }
 
-const KINDS: Kinds<ExpressRateLimitOptions> = { name: NAME, ...RATE_LIMIT_KINDS }
+const VALIDATORS: Validators<ExpressRateLimitOptions> = { name: NAME, ...RATE_LIMIT_VALIDATORS }
 
 /** The `store` of one limiter of express-rate-limit. */
 export class ExpressRateLimitStore {
@@ -49,7 +49,7 @@ export class ExpressRateLimitStore {
   #isReused = false
 
   constructor(cluster: ClusterSource, options: ExpressRateLimitOptions = {}) {
-    checkAdapterArguments('ExpressRateLimitStore', cluster, options, KINDS)
+    checkAdapterArguments('ExpressRateLimitStore', cluster, options, VALIDATORS)
     checkVersion('ExpressRateLimitStore', ['express-rate-limit'], options)
     this.#counters = new Counters(cluster, options)
     this.#options = options

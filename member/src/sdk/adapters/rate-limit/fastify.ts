@@ -9,7 +9,7 @@ import {
   Counters,
   counterKey,
   ifUnavailable,
-  RATE_LIMIT_KINDS,
+  RATE_LIMIT_VALIDATORS,
   type RateLimitOptions,
   refusalFor,
 } from './counters.ts'
@@ -43,7 +43,7 @@ export function fastifyRateLimitStore(
 ): new (
   settings: object,
 ) => FastifyLimiterStore {
-  checkAdapterArguments('fastifyRateLimitStore', cluster, options, RATE_LIMIT_KINDS)
+  checkAdapterArguments('fastifyRateLimitStore', cluster, options, RATE_LIMIT_VALIDATORS)
   checkVersion('fastifyRateLimitStore', ['@fastify/rate-limit'], options)
   const counters = new Counters(cluster, options)
   return class extends RouteStore {

@@ -5,7 +5,7 @@
 /** @ts-ignore The published declarations must also compile where this optional peer is missing. */
 import type * as Flexible from 'rate-limiter-flexible'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
-import { checkArgument, type Kind } from '../../options.ts'
+import { checkArgument, type Validator } from '../../options.ts'
 import { checkAdapterArguments, type ClusterSource } from '../adapter-options.ts'
 import { loadFlexible } from '../optional-peers.ts'
 import { checkVersion } from '../versions.ts'
@@ -14,7 +14,7 @@ import {
   Counters,
   counterKey,
   ifUnavailable,
-  RATE_LIMIT_KINDS,
+  RATE_LIMIT_VALIDATORS,
   type RateLimitOptions,
 } from './counters.ts'
 
@@ -42,16 +42,16 @@ interface Library {
 const CALL = 'flexibleRateLimiter'
 /** This stands for the duration 0. A key without a TTL would get one from the next increment. */
 const FOREVER_MS = 1000 * TTL_SECONDS_MAX
-const CHECKED_BY_LIBRARY: Kind = {
+const CHECKED_BY_LIBRARY: Validator = {
   accepted: 'what rate-limiter-flexible says',
   isValid: () => true,
 }
-const SECONDS: Kind = {
+const SECONDS: Validator = {
   accepted: 'a number of seconds, 0 or more',
   isValid: (value) => typeof value === 'number' && value >= 0,
 }
-const POINTS: Kind = { accepted: 'a whole number', isValid: Number.isSafeInteger }
-const KINDS = {
+const POINTS: Validator = { accepted: 'a whole number', isValid: Number.isSafeInteger }
+const VALIDATORS = {
   points: POINTS,
   duration: SECONDS,
   keyPrefix: CHECKED_BY_LIBRARY,
@@ -62,15 +62,15 @@ const KINDS = {
   inMemoryBlockDuration: SECONDS,
   inMemoryBlockOnConsumed: POINTS,
   insuranceLimiter: CHECKED_BY_LIBRARY,
-  ...RATE_LIMIT_KINDS,
-} satisfies Record<keyof FlexibleRateLimitOptions, Kind>
+  ...RATE_LIMIT_VALIDATORS,
+} satisfies Record<keyof FlexibleRateLimitOptions, Validator>
 
 /** Returns a limiter of rate-limiter-flexible, which must be installed. */
 export function flexibleRateLimiter(
   cluster: ClusterSource,
   options: FlexibleRateLimitOptions,
 ): Flexible.RateLimiterStoreAbstract {
-  checkAdapterArguments(CALL, cluster, options, KINDS)
+  checkAdapterArguments(CALL, cluster, options, VALIDATORS)
   checkVersion(CALL, ['rate-limiter-flexible'], options)
   const { Base, Result } = loadFlexible() as Library
   const { points, duration, blockDuration = 0, keyPrefix, whenUnavailable } = options

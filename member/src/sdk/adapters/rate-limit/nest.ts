@@ -7,7 +7,7 @@ import {
   Counters,
   counterKey,
   ifUnavailable,
-  RATE_LIMIT_KINDS,
+  RATE_LIMIT_VALIDATORS,
   type RateLimitOptions,
   refusalFor,
 } from './counters.ts'
@@ -26,7 +26,7 @@ export class NestThrottlerStorage {
   readonly #options: RateLimitOptions
 
   constructor(cluster: ClusterSource, options: RateLimitOptions = {}) {
-    checkAdapterArguments('NestThrottlerStorage', cluster, options, RATE_LIMIT_KINDS)
+    checkAdapterArguments('NestThrottlerStorage', cluster, options, RATE_LIMIT_VALIDATORS)
     checkVersion('NestThrottlerStorage', ['@nestjs/throttler'], options)
     this.#counters = new Counters(cluster, options)
     this.#options = options

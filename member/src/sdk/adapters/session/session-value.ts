@@ -3,7 +3,7 @@
 
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Expiry } from '../../expiry.ts'
-import { checkArgument, type Kind } from '../../options.ts'
+import { checkArgument, type Validator } from '../../options.ts'
 
 /** A session as it is stored: the application's properties, and its cookie. */
 export interface StoredSession {
@@ -14,7 +14,7 @@ export interface StoredSession {
 /** @fastify/session keeps the generation, which a `regenerate` changes, in this property. */
 const FASTIFY_METADATA = '__fastifySessionMetadata'
 
-const SESSION: Kind = {
+const SESSION: Validator = {
   accepted: 'an object',
   isValid: (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
 }

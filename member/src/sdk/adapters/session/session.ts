@@ -5,9 +5,9 @@ import { EventEmitter } from 'node:events'
 import { systemClock } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { TTL } from '../../expiry.ts'
-import { checkArgument, FLAG, type Kind, type Kinds } from '../../options.ts'
+import { checkArgument, FLAG, type Validator, type Validators } from '../../options.ts'
 import {
-  ADAPTER_KINDS,
+  ADAPTER_VALIDATORS,
   type AdapterOptions,
   checkAdapterArguments,
   type ClusterSource,
@@ -48,15 +48,15 @@ interface ExpressStore {
   createSession(request: object, session: object): object
 }
 
-const KINDS: Kinds<SessionStoreOptions> = {
-  ...ADAPTER_KINDS,
+const VALIDATORS: Validators<SessionStoreOptions> = {
+  ...ADAPTER_VALIDATORS,
   ttlSeconds: {
     accepted: `${TTL.accepted}, or a function of the session`,
     isValid: (value) => typeof value === 'function' || TTL.isValid(value),
   },
   disableTouch: FLAG,
 }
-const RETURNED_SECONDS: Kind = {
+const RETURNED_SECONDS: Validator = {
   accepted: 'a function that returns a number of seconds for every session',
   isValid: (value) => typeof value === 'number' && !Number.isNaN(value),
 }
@@ -83,7 +83,7 @@ export class SessionStore extends EventEmitter {
 
   constructor(cluster: ClusterSource, options: SessionStoreOptions = {}) {
     super()
-    checkAdapterArguments('SessionStore', cluster, options, KINDS)
+    checkAdapterArguments('SessionStore', cluster, options, VALIDATORS)
     checkVersion('SessionStore', ['express-session', '@fastify/session'], options)
     const { prefix = 'session/', ttlSeconds = TTL_SECONDS, timeoutMs, logger } = options
     this.#prefix = prefix

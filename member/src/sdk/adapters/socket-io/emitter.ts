@@ -4,8 +4,8 @@
 import { MessageType } from 'socket.io-adapter'
 import type { RaftbaseError } from '../../../../../lib/errors.ts'
 import { randomId } from '../../../../../lib/prng.ts'
-import { TIMEOUT_MS } from '../../../client/caller.ts'
-import { checkArgument, type Kind, NAME } from '../../options.ts'
+import { TIMEOUT_MS } from '../../../client/rpc-client.ts'
+import { checkArgument, type Validator, NAME } from '../../options.ts'
 import type { ClusterSource } from '../adapter-options.ts'
 import { CircuitBreaker } from '../circuit-breaker.ts'
 import { encodeEnvelope, EVENT_PACKET } from './envelope.ts'
@@ -32,11 +32,11 @@ export interface Emitter {
 
 const EVERYBODY = { rooms: [] as string[], except: [] as string[], flags: {} }
 const RESERVED = /^(?:connect|connect_error|disconnect|disconnecting|newListener|removeListener)$/
-const EVENT: Kind = {
+const EVENT: Validator = {
   accepted: 'a name that Socket.IO has not reserved',
   isValid: (value) => ['string', 'number'].includes(typeof value) && !RESERVED.test(String(value)),
 }
-const NO_CALLBACK: Kind = {
+const NO_CALLBACK: Validator = {
   accepted: 'no callback: use a Socket.IO server to receive acknowledgements',
   isValid: (value) => typeof value !== 'function',
 }

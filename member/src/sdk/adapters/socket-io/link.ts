@@ -4,7 +4,7 @@
 import { systemClock, systemTimers } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { randomId } from '../../../../../lib/prng.ts'
-import { TIMEOUT_MS } from '../../../client/caller.ts'
+import { TIMEOUT_MS } from '../../../client/rpc-client.ts'
 import type { CallOptions } from '../../../client/channel.ts'
 import { messagesOf, prefixOf, PUBLISHER_ID_LENGTH } from '../../topics/layout.ts'
 import { ADAPTER_TIMEOUT_MS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'

@@ -2,10 +2,10 @@
 
 import type { Adapter, ClusterMessage } from 'socket.io-adapter'
 import { systemTimers } from '../../../../../lib/clock.ts'
-import type { Kinds } from '../../options.ts'
+import type { Validators } from '../../options.ts'
 import { TOPIC } from '../../topics/layout.ts'
 import {
-  ADAPTER_KINDS,
+  ADAPTER_VALIDATORS,
   type AdapterOptions,
   checkAdapterArguments,
   type ClusterSource,
@@ -24,15 +24,15 @@ export interface SocketIoOptions extends Omit<AdapterOptions, 'prefix'> {
 }
 
 const DEFAULT_TOPIC = 'socket.io'
-const { prefix: _, ...SHARED_KINDS } = ADAPTER_KINDS
-const KINDS: Kinds<SocketIoOptions> = { topic: TOPIC, ...SHARED_KINDS }
+const { prefix: _, ...SHARED_VALIDATORS } = ADAPTER_VALIDATORS
+const VALIDATORS: Validators<SocketIoOptions> = { topic: TOPIC, ...SHARED_VALIDATORS }
 
 /** Returns the argument for `io.adapter`. Closing the Socket.IO server leaves the cluster open. */
 export function createAdapter(
   cluster: ClusterSource,
   options: SocketIoOptions = {},
 ): (namespace: object) => Adapter {
-  checkAdapterArguments('createAdapter', cluster, options, KINDS)
+  checkAdapterArguments('createAdapter', cluster, options, VALIDATORS)
   checkVersion('createAdapter', ['socket.io'], options)
   const linkOptions = { ...options, topic: options.topic ?? DEFAULT_TOPIC }
   const servers = new WeakMap<object, ServerAdapters>()
@@ -50,7 +50,7 @@ export function createAdapter(
 
 /** Returns an emitter for a process without a Socket.IO server. Its `timeoutMs` is 10,000 by default. */
 export function createEmitter(cluster: ClusterSource, options: SocketIoOptions = {}): Emitter {
-  checkAdapterArguments('createEmitter', cluster, options, KINDS)
+  checkAdapterArguments('createEmitter', cluster, options, VALIDATORS)
   return emitterOf(cluster, { ...options, topic: options.topic ?? DEFAULT_TOPIC })
 }
 

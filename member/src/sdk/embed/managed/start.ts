@@ -3,7 +3,7 @@
 
 import { systemTimers } from '../../../../../lib/clock.ts'
 import { createLogger } from '../../../../../lib/telemetry/logger.ts'
-import { closedError } from '../../../client/caller.ts'
+import { closedError } from '../../../client/rpc-client.ts'
 import type { Account } from '../../../client/login.ts'
 import { STOP_TIMEOUT_MS } from '../../../config/limits.ts'
 import { HttpDrain } from '../../../net/listener/http-drain.ts'

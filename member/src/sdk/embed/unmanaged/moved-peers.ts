@@ -26,9 +26,9 @@ export async function findMovedPeers(
   if (leader !== undefined) return
   const found = new Map<string, readonly string[]>()
   const ask = async (endpoint: string): Promise<void> => {
-    const caller = dial([endpoint], { credentials })
+    const rpc = dial([endpoint], { credentials })
     const call = { timeoutMs: ASK_TIMEOUT_MS, isLocal: true, signal }
-    const { header } = await caller.call(STATUS, {}, call).finally(() => caller.close())
+    const { header } = await rpc.call(STATUS, {}, call).finally(() => rpc.close())
     if (header === undefined || idText(header.clusterId) !== clusterId) return
     const peer = members.find(({ id }) => id === idText(header.memberId))
     if (peer === undefined) return

@@ -7,7 +7,7 @@ import { Buffer } from 'node:buffer'
 import { invariant } from '../../../../../lib/assert.ts'
 import { prefixEnd } from '../../../../../lib/bytes.ts'
 import { TRIM_LEVEL } from '../../../store/apply/request.ts'
-import type { Caller } from '../../../store/auth/auth-store.ts'
+import type { Principal } from '../../../store/auth/auth-store.ts'
 import { confinedUserOf } from '../../../store/auth/confined-users.ts'
 import { status } from '../../../net/grpc/status.ts'
 import { PREFIXES_BYTES_MAX } from '../../../store/mvcc/store.ts'
@@ -59,7 +59,7 @@ export const trimHistory = unary<TrimHistoryRequest>({
  * wrong results. To bound them, this eventually returns the shortest prefix that the caller may
  * write, which replaces all longer ones (docs/decisions/storage.md#0080).
  */
-function prefixOf(name: string, member: ServingMember, caller: Caller | undefined): Uint8Array {
+function prefixOf(name: string, member: ServingMember, caller: Principal | undefined): Uint8Array {
   const { store, auth } = member.stateMachine
   const own = Buffer.from(`${MACHINES}${name}/`)
   if (store.trimmed.has(own) || store.trimmed.bytes + own.length <= MERGE_FROM_BYTES) return own

@@ -55,13 +55,18 @@ const INCREMENT_KEY = {
 }
 
 export async function keyUpdateRoutes(app: TypedApp, services: Services): Promise<void> {
-  const { node, limits, ledger, gate } = services
+  const { node, limits, openRequests, gate } = services
   const config = { isQueued: true }
 
   // Ignoring a body such as {"by":5} would write a wrong count.
   parseBodies(app, async ({ scope }) => {
     const limitBytes = limits.jsonBytesMax
-    const body = await receiveBody(gate, { scope, ledger, limitBytes, bodyBytesMax: limitBytes })
+    const body = await receiveBody(gate, {
+      scope,
+      openRequests,
+      limitBytes,
+      bodyBytesMax: limitBytes,
+    })
     if (body.length === 0) return body
     const details = { field: 'body', accepted: 'no body, with the parameters in the query' }
     throw invalidArgument('the request does not take a body', details)

@@ -104,7 +104,7 @@ interface Put {
 }
 
 export async function keyRoutes(app: TypedApp, services: Services): Promise<void> {
-  const { node, limits, ledger, gate } = services
+  const { node, limits, openRequests, gate } = services
   const url = `${KV_PREFIX}*`
   const config = { isQueued: true }
 
@@ -114,7 +114,7 @@ export async function keyRoutes(app: TypedApp, services: Services): Promise<void
     const bodyBytesMax = limitBytes - key.length
     const value = await receiveBody(gate, {
       scope: request.scope,
-      ledger,
+      openRequests,
       limitBytes,
       bodyBytesMax,
     })

@@ -12,7 +12,7 @@ import {
   type Need,
   refusalOfNeed,
 } from '../../apply/state-machine.ts'
-import type { AuthRefusal, Caller } from '../../auth/auth-store.ts'
+import type { AuthRefusal, Principal } from '../../auth/auth-store.ts'
 import { confinedUserOf } from '../../auth/confined-users.ts'
 import type {
   AuthNode,
@@ -102,7 +102,7 @@ export class Access implements AuthNode {
   }
 
   /** Returns the caller, or why there is none. `verified` is what `verify` gave for these credentials. */
-  identify({ token, commonName }: Credentials, verified?: VerifiedToken): Caller | AuthRefusal {
+  identify({ token, commonName }: Credentials, verified?: VerifiedToken): Principal | AuthRefusal {
     if (token === undefined) {
       return commonName === undefined ? 'userEmpty' : { user: commonName, revision: 0 }
     }
@@ -117,21 +117,21 @@ export class Access implements AuthNode {
     return caller.isPinned === true ? 'oldRevision' : 'invalidToken'
   }
 
-  confinedUser(caller: Caller | undefined): string | undefined {
+  confinedUser(caller: Principal | undefined): string | undefined {
     return confinedUserOf(this.#auth, caller)
   }
 
-  refusalOf(caller: Caller | undefined, need: Need): AuthRefusal | undefined {
+  refusalOf(caller: Principal | undefined, need: Need): AuthRefusal | undefined {
     return refusalOfNeed(this.#options.stateMachine(), caller, need)
   }
 
-  errorOf(caller: Caller | undefined, need: Need): RaftbaseError | undefined {
+  errorOf(caller: Principal | undefined, need: Need): RaftbaseError | undefined {
     const refusal = this.refusalOf(caller, need)
     return refusal === undefined ? undefined : authError(refusal)
   }
 
   /** Throws UNAUTHENTICATED or PERMISSION_DENIED. */
-  mustHave(caller: Caller | undefined, need: Need): void {
+  mustHave(caller: Principal | undefined, need: Need): void {
     const error = this.errorOf(caller, need)
     if (error !== undefined) throw error
   }
@@ -154,7 +154,7 @@ export class Access implements AuthNode {
     return this.#nextCatchUp
   }
 
-  async admit(credentials: Credentials, need: Need): Promise<Caller | undefined> {
+  async admit(credentials: Credentials, need: Need): Promise<Principal | undefined> {
     const verified = await this.verify(credentials)
     return this.#admit(need, () => this.identify(credentials, verified))
   }
@@ -163,8 +163,8 @@ export class Access implements AuthNode {
     login: NameAndPassword,
     need: Need,
     { timeoutMs }: CallOptions,
-  ): Promise<Caller | undefined> {
-    let last: { readonly revision: number; readonly found: Caller | AuthRefusal } | undefined
+  ): Promise<Principal | undefined> {
+    let last: { readonly revision: number; readonly found: Principal | AuthRefusal } | undefined
     return this.#admit(need, async () => {
       const { revision } = this
       // A wrong password costs one hash, unless catching up has brought a change.
@@ -213,12 +213,12 @@ export class Access implements AuthNode {
 
   async #admit(
     need: Need,
-    find: () => Caller | AuthRefusal | Promise<Caller | AuthRefusal>,
-  ): Promise<Caller | undefined> {
+    find: () => Principal | AuthRefusal | Promise<Principal | AuthRefusal>,
+  ): Promise<Principal | undefined> {
     for (let hasCaughtUp = false; this.isEnabled; hasCaughtUp = true) {
       const found = await find()
       const refusal = typeof found === 'string' ? found : this.refusalOf(found, need)
-      if (refusal === undefined) return found as Caller
+      if (refusal === undefined) return found as Principal
       if (hasCaughtUp) throw authError(refusal)
       await this.catchUp()
     }
@@ -228,7 +228,7 @@ export class Access implements AuthNode {
   async #checkPassword(
     { name, password }: NameAndPassword,
     timeoutMs: number,
-  ): Promise<Caller | AuthRefusal> {
+  ): Promise<Principal | AuthRefusal> {
     const { users, revision } = this.#auth
     const user = users.get(name)
     if (user?.hasNoPassword === true) return 'noPassword'

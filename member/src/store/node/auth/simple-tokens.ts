@@ -6,7 +6,7 @@ import { Buffer } from 'node:buffer'
 import { hash } from 'node:crypto'
 import type { Clock } from '../../../../../lib/clock.ts'
 import type { ApplyOutcome, LogPosition } from '../../apply/state-machine.ts'
-import type { Caller } from '../../auth/auth-store.ts'
+import type { Principal } from '../../auth/auth-store.ts'
 
 export const TOKEN_LETTERS = 16
 const TOKEN = new RegExp(`^([A-Za-z]{${TOKEN_LETTERS}})\\.(\\d{1,16})$`)
@@ -17,7 +17,7 @@ const TOKEN = new RegExp(`^([A-Za-z]{${TOKEN_LETTERS}})\\.(\\d{1,16})$`)
 export const TOKENS_MAX = 100_000
 
 interface TokenRecord {
-  readonly caller: Caller
+  readonly caller: Principal
   readonly digest: string
   readonly ttlMs: number
   usedAtMs: number
@@ -64,7 +64,7 @@ export class SimpleTokens {
   /**
    * Returns the token's caller and restarts its TTL, unless the token is unknown or has expired.
    */
-  use(token: string): Caller | undefined {
+  use(token: string): Principal | undefined {
     const [, letters, digits] = TOKEN.exec(token) ?? []
     const index = Number(digits)
     const known = this.#known.get(index)

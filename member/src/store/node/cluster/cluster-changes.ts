@@ -15,7 +15,7 @@ import type {
   MemberChangeResponse,
   Transport,
 } from '../../transport/transport.ts'
-import { type Caller, ROOT } from '../auth-node.ts'
+import { type Principal, ROOT } from '../auth-node.ts'
 import type { CallOptions } from '../types.ts'
 import {
   MembershipCoordinator,
@@ -60,7 +60,7 @@ interface ClusterChangesOptions extends MembershipCoordinatorOptions {
 /** The state of one client request across all its attempts. */
 interface PendingChange {
   readonly request: ClusterRequest
-  readonly caller: Caller | undefined
+  readonly caller: Principal | undefined
   readonly change: Change
   readonly deadlineMs: number
   /** The epoch in which a leader may have made the change, or may still make it. */

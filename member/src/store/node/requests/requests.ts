@@ -23,7 +23,7 @@ import {
   someClass,
   type StateMachine,
 } from '../../apply/state-machine.ts'
-import type { Caller } from '../../auth/auth-store.ts'
+import type { Principal } from '../../auth/auth-store.ts'
 import { confinedUserOf } from '../../auth/confined-users.ts'
 import type { Slices } from '../../mvcc/store.ts'
 import { OWN_WORK } from '../auth-node.ts'
@@ -83,7 +83,7 @@ interface RequestsOptions {
  * Returns the caller for an entry that a member proposes for itself. There is none until users
  * exist, so that the entry stays as version 0.1 wrote it.
  */
-export function ownCaller({ auth }: Pick<StateMachine, 'auth'>): Caller | undefined {
+export function ownCaller({ auth }: Pick<StateMachine, 'auth'>): Principal | undefined {
   return auth.isUsed ? OWN_WORK : undefined
 }
 
@@ -137,7 +137,7 @@ export class Requests {
     request: RequestBody,
     waiting: PendingProposal<ApplyResult>,
     timeoutMs: number,
-    caller?: Caller,
+    caller?: Principal,
   ): void {
     const { proposals, wake } = this.#options
     this.load.countRequest(request, caller)
@@ -158,7 +158,7 @@ export class Requests {
     {
       caller,
       earlier,
-    }: { readonly caller: Caller | undefined; readonly earlier: readonly BatchWrite[] },
+    }: { readonly caller: Principal | undefined; readonly earlier: readonly BatchWrite[] },
   ): BatchWrite | RaftbaseError {
     const { settings, stateMachine } = this.#options
     this.load.countRequest(write, caller)
@@ -211,16 +211,16 @@ export class Requests {
     this.#options.proposals.abandon(waiting)
   }
 
-  #confinedUser(caller: Caller | undefined): string | undefined {
+  #confinedUser(caller: Principal | undefined): string | undefined {
     return confinedUserOf(this.#options.stateMachine().auth, caller)
   }
 
-  #spaceUse(request: RequestBody, caller: Caller | undefined): SpaceUse {
+  #spaceUse(request: RequestBody, caller: Principal | undefined): SpaceUse {
     if (caller === OWN_WORK && request.type === 'compaction') return 'makesSpace'
     return this.#options.proposals.isHolding && requestCost(request) > 0 ? 'needsSpace' : undefined
   }
 
-  #raisesAlarm(request: RequestBody, caller: Caller | undefined): boolean {
+  #raisesAlarm(request: RequestBody, caller: Principal | undefined): boolean {
     const stateMachine = this.#options.stateMachine()
     const { durableBytes, footprintBytes, level } = stateMachine
     const costBytes = requestCost(request)
@@ -258,14 +258,14 @@ export class Requests {
   }
 
   /** A write without permission copies nothing. */
-  #copiedBytes(request: RequestBody, caller: Caller | undefined): number {
+  #copiedBytes(request: RequestBody, caller: Principal | undefined): number {
     const state = this.#options.stateMachine()
     const bytes = copiedBytes(request, state.store)
     return bytes > 0 && refusalOfRequest(state, caller, request) === undefined ? bytes : 0
   }
 
   /** Returns the request, the alarm that takes its place, or the error that rejects it. */
-  #check(request: RequestBody, caller: Caller | undefined): RequestBody | RaftbaseError {
+  #check(request: RequestBody, caller: Principal | undefined): RequestBody | RaftbaseError {
     const { settings, proposals } = this.#options
     const stateMachine = this.#options.stateMachine()
     if (this.#takesReservedSpace(request)) return disposableHistoryFull(stateMachine)
@@ -292,7 +292,7 @@ export class Requests {
   }
 
   /** Returns the bytes of the request's entry, or the error that rejects the request. */
-  #encode(request: RequestBody, caller: Caller | undefined): Uint8Array | RaftbaseError {
+  #encode(request: RequestBody, caller: Principal | undefined): Uint8Array | RaftbaseError {
     const { proposals, origin, settings } = this.#options
     const stateMachine = this.#options.stateMachine()
     const { leaseRefusal } = this.#options.driver

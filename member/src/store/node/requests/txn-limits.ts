@@ -5,7 +5,7 @@
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { TxnBody } from '../../apply/request.ts'
 import { refusalOfRequest, type StateMachine } from '../../apply/state-machine.ts'
-import type { Caller } from '../../auth/auth-store.ts'
+import type { Principal } from '../../auth/auth-store.ts'
 import type { TxnOp } from '../../mvcc/store.ts'
 import { NESTING_MAX } from '../../../wire/reader.ts'
 import { authError } from './outcomes.ts'
@@ -20,7 +20,7 @@ const TXN_DEPTH_MAX = Math.floor((NESTING_MAX - 3) / 2)
 export function whyTxnRefused(
   txn: TxnBody,
   state: StateMachine,
-  { caller, keysMax }: { readonly caller: Caller | undefined; readonly keysMax: number },
+  { caller, keysMax }: { readonly caller: Principal | undefined; readonly keysMax: number },
 ): RaftbaseError | undefined {
   if (isTooDeep(txn.success, 0) || isTooDeep(txn.failure, 0)) {
     const message = `an operation is inside more than ${TXN_DEPTH_MAX} nested transactions: flatten the transaction`

@@ -7,7 +7,7 @@ import type { Clock } from '../../../../../lib/clock.ts'
 import { SeededPrng } from '../../../../../lib/prng.ts'
 import type { RequestBody } from '../../apply/request.ts'
 import { LABEL_BYTES_MAX, type TxnRequest } from '../../mvcc/store.ts'
-import type { Caller } from '../auth-node.ts'
+import type { Principal } from '../auth-node.ts'
 
 const WINDOW_SECONDS = 10
 const RESERVOIR_SAMPLES = 200
@@ -40,12 +40,12 @@ export class LoadSampler {
   }
 
   /** A range counts once, under its first key. */
-  countRead(key: Uint8Array, caller: Caller | undefined): void {
+  countRead(key: Uint8Array, caller: Principal | undefined): void {
     this.#count(key, caller, 'read')
   }
 
   /** Requests that name no key are not counted. */
-  countRequest(request: RequestBody, caller: Caller | undefined): void {
+  countRequest(request: RequestBody, caller: Principal | undefined): void {
     if (request.type === 'txn') this.#countTxn(request, caller)
     else if ('key' in request) {
       this.#count(request.key, caller, 'write')
@@ -64,7 +64,7 @@ export class LoadSampler {
   }
 
   /** The outcome is not known yet, so the first branch that has operations counts. */
-  #countTxn({ success, failure }: TxnRequest, caller: Caller | undefined): void {
+  #countTxn({ success, failure }: TxnRequest, caller: Principal | undefined): void {
     for (const op of success.length > 0 ? success : failure) {
       if (op.type === 'range') this.#count(op.range.key, caller, 'read')
       else if (op.type === 'put') this.#count(op.put.key, caller, 'write')
@@ -73,7 +73,7 @@ export class LoadSampler {
     }
   }
 
-  #count(key: Uint8Array, caller: Caller | undefined, kind: 'read' | 'write'): void {
+  #count(key: Uint8Array, caller: Principal | undefined, kind: 'read' | 'write'): void {
     const second = Math.floor(this.#clock.monotonicMs() / 1000)
     let reservoir = this.#reservoirs[0]
     if (reservoir?.second !== second) {

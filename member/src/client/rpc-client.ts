@@ -46,7 +46,7 @@ export interface SharedLease {
   isGranted: boolean
 }
 
-export class Caller {
+export class RpcClient {
   /** The leases by TTL in seconds, oldest first. The client and its locks use the same ones. */
   readonly sharedLeases = new Map<number, SharedLease>()
   /** True from the program's call of `close` on. The channel stays open to release its locks. */

@@ -1,10 +1,10 @@
-// Deadlines and pauses built on Timers and AbortSignals. Every request and wait of the operator
+// Timeouts and pauses built on Timers and AbortSignals. Every request and wait of the operator
 // ends through one of them.
 
 import type { Timers } from '../../lib/clock.ts'
 
 /** A signal that is aborted with its parent, or at its timeout. The caller must cancel it. */
-export class Deadline {
+export class CallTimeout {
   readonly #controller = new AbortController()
   readonly #parent: AbortSignal | undefined
   readonly #cancelTimer: () => void

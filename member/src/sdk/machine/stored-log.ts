@@ -26,7 +26,7 @@ export interface Loaded {
   readonly log: readonly KeyValue[]
 }
 
-export class Ledger {
+export class StoredLog {
   readonly #layout: Layout
   /** The entries that no snapshot covers, by key and oldest first. */
   readonly #uncovered = new Map<string, { readonly revision: number; readonly bytes: number }>()

@@ -29,7 +29,7 @@ export class RequestScope {
   /** Fastify builds this object again on every access, so it is cached here. */
   readonly route: FastifyRequest['routeOptions']
   readonly startedAtMs: number
-  /** The bytes of its body that are charged to the ledger. */
+  /** The bytes of its body that are charged to the budget. */
   heldBytes = 0
   /** This is set once the request is known to be a confined user's. */
   share: CallShare | undefined
@@ -84,7 +84,7 @@ export class RequestScope {
   }
 }
 
-export class RequestLedger {
+export class OpenRequests {
   readonly #budget: ByteBudget
   readonly #pipelinedMax: number
   readonly #onLeave: OnLeave
