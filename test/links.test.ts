@@ -37,18 +37,24 @@ test('a link from one document to a section of another, or of its own, leads the
   expect(dead.map(({ link }) => link)).toEqual([])
 })
 
-test.each(['0.1.0', '0.2.0', '0.3.0'])('every link that %s prints still works', (version) => {
-  const printed = readFileSync(new URL(`testdata/links-of-${version}.txt`, import.meta.url), 'utf8')
-    .split('\n')
-    .filter((line) => line !== '' && !line.startsWith('#'))
-  expect(printed.length).toBeGreaterThan(100)
-  const dead = printed.filter((link) => {
-    const [page, anchor] = link.split('#')
-    const anchors = ANCHORS.get(`docs/${page}`)
-    return anchors === undefined || (anchor !== undefined && !anchors.has(anchor))
-  })
-  expect(dead).toEqual([])
-})
+test.each(['0.1.0', '0.2.0', '0.3.0', '0.4.0'])(
+  'every link that %s prints still works',
+  (version) => {
+    const printed = readFileSync(
+      new URL(`testdata/links-of-${version}.txt`, import.meta.url),
+      'utf8',
+    )
+      .split('\n')
+      .filter((line) => line !== '' && !line.startsWith('#'))
+    expect(printed.length).toBeGreaterThan(100)
+    const dead = printed.filter((link) => {
+      const [page, anchor] = link.split('#')
+      const anchors = ANCHORS.get(`docs/${page}`)
+      return anchors === undefined || (anchor !== undefined && !anchors.has(anchor))
+    })
+    expect(dead).toEqual([])
+  },
+)
 
 test('a document that sources, charts or examples name is there, with the section', () => {
   const sources = listFiles().filter((path) =>
