@@ -42,3 +42,22 @@ export const systemTimers: Timers = {
     setImmediate(callback)
   },
 }
+
+/** Resolves after `delayMs`, or as soon as `signal` aborts. It leaves no timer or listener behind. */
+export function pause(
+  timers: Pick<Timers, 'after'>,
+  delayMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  if (signal === undefined) return new Promise((resolve) => void timers.after(delayMs, resolve))
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel()
+      signal.removeEventListener('abort', end)
+      resolve()
+    }
+    const timer = timers.after(delayMs, end)
+    if (signal.aborted) end()
+    else signal.addEventListener('abort', end)
+  })
+}
