@@ -1,0 +1,76 @@
+// docs/commands.md is the help of every command. UPDATE_GOLDEN=1 rewrites it.
+
+import { readFileSync, writeFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { variable } from '../../../lib/config/config.ts'
+import { ENVIRONMENT_PREFIX } from '../../../member/src/config/settings.ts'
+import { CLIENT_SETTINGS } from '../../../member/src/tools/cli/client/settings.ts'
+import {
+  type Command,
+  type CommandSetting,
+  describeArguments,
+} from '../../../member/src/tools/cli/command.ts'
+import { COMMAND_TABLE } from '../../../member/src/tools/cli/commands.ts'
+
+const PATH = new URL('../../../docs/commands.md', import.meta.url)
+
+/** Turns the quotations and URLs of a help text into code, and escapes the rest. */
+function markdown(text: string): string {
+  return text
+    .replaceAll(/(?<!\n)\n(?!\n)/g, ' ')
+    .replaceAll(/"([^"]+)"|\b\w+:\/\/\S*[^\s,.;]|[\\<*[]/g, (match, quoted?: string) =>
+      match.length === 1 ? `\\${match}` : `\`${quoted ?? match}\``,
+    )
+}
+
+function flagRow(setting: CommandSetting): string {
+  const { name, aliases, help, fallback, accepted, isInEnvironment, memberSetting } = setting
+  const spellings = [name, ...aliases].map((flag) => (flag.length === 1 ? `-${flag}` : `--${flag}`))
+  const inEnvironment = isInEnvironment === true ? name : memberSetting
+  if (inEnvironment !== undefined) spellings.push(variable(ENVIRONMENT_PREFIX, inEnvironment))
+  const cells = [
+    spellings.map((spelling) => `\`${spelling}\``).join(', '),
+    ...[help, fallback ?? '', fallback === undefined ? '' : accepted].map(markdown),
+  ]
+  return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`
+}
+
+function flagTable(rows: readonly string[]): string {
+  const head = ['| Flag and variable | Meaning | Default | Accepted |', '| --- | --- | --- | --- |']
+  return [...head, ...rows].join('\n')
+}
+
+const COMMON_ROWS = CLIENT_SETTINGS.map(flagRow)
+
+function section(command: Command): readonly string[] {
+  const { name, summary, example, about, settings, exitCodes } = command
+  const usage = `raftbase ${name} ${describeArguments(command)}`.trim()
+  const own = settings.map(flagRow).filter((row) => !COMMON_ROWS.includes(row))
+  const common = settings
+    .filter((setting) => COMMON_ROWS.includes(flagRow(setting)))
+    .map((setting) => `\`--${setting.name}\``)
+  return [
+    `## raftbase ${name}`,
+    `\`${usage}\`: ${markdown(summary)}.`,
+    `\`\`\`sh\n${example.replaceAll('\n  ', '\n')}\n\`\`\``,
+    markdown(about),
+    ...(own.length > 0 ? [flagTable(own)] : []),
+    ...(common.length > 0 ? [`[Common flags](#common-flags): ${common.join(', ')}.`] : []),
+    `Exit codes: ${exitCodes}.`,
+  ]
+}
+
+test('docs/commands.md has the help of every command (make generate writes it)', () => {
+  const paragraphs = [
+    '# Command reference',
+    "<!-- make generate generates this page from the commands' help. Do not edit it. -->",
+    '`raftbase help COMMAND` prints the same text. Without a command, `raftbase` [runs a member](configuration.md).',
+    '## Common flags',
+    'Flags accept one dash or two, and a flag wins over its variable.',
+    flagTable(COMMON_ROWS),
+    ...COMMAND_TABLE.commands.flatMap(section),
+  ]
+  const page = `${paragraphs.join('\n\n')}\n`
+  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(PATH, page)
+  expect(readFileSync(PATH, 'utf8')).toBe(page)
+})
