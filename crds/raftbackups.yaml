@@ -1,4 +1,4 @@
-# The RaftBackup resource, written by hand. docs/backups.md explains the fields, test/operator/backup/real-api.process.test.ts tries the
+# The RaftBackup resource, written by hand. docs/crd-reference.md lists the fields, test/operator/backup/real-api.process.test.ts tries the
 # rules on a real API server. A RaftBackupSchedule has the same fields, and a RaftCluster the same location.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -52,6 +52,8 @@ spec:
             metadata: { type: object }
             spec:
               type: object
+              description: >-
+                The backup to take. The spec is immutable; delete the RaftBackup to cancel it. See docs/backups.md.
               required: [clusterRef]
               x-kubernetes-validations:
                 - rule: self == oldSelf
@@ -65,15 +67,19 @@ spec:
                     - rule: self == oldSelf
                       message: spec.clusterRef cannot change; create another object for another cluster
                   properties:
-                    name: { type: string, maxLength: 45, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$' }
+                    name: { type: string, maxLength: 45, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: The name of the RaftCluster. }
                 location:
+                  # +typeName: BackupLocation
                   type: object
-                  description: Where to store the file. Defaults to spec.backup of the RaftCluster.
+                  description: >-
+                    Where to store the file. Defaults to spec.backup of the RaftCluster. Snapshots are named
+                    NAMESPACE/CLUSTER/BACKUP-UID.snap and are never overwritten.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.pvc)
                       message: a location has exactly one of s3 and pvc
                   properties:
                     s3:
+                      # +typeName: S3Location
                       type: object
                       description: A bucket in Amazon S3 or an S3-compatible service.
                       required: [bucket]
@@ -124,34 +130,40 @@ spec:
                           description: A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN.
                           required: [name]
                           properties:
-                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
+                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: Name of the Secret. }
                         workloadIdentity:
                           type: boolean
-                          description: Whether Jobs get their credentials with a token of the RaftCluster's ServiceAccount.
+                          description: >-
+                            Whether Jobs get their credentials with a token of the RaftCluster's ServiceAccount. It
+                            replaces credentialsSecretRef, and defaults to false. See docs/platforms.md.
                         caSecretRef:
                           type: object
                           description: A Secret with the CA certificates for verifying the endpoint.
                           required: [name]
                           properties:
-                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
-                            key: { type: string, maxLength: 253, pattern: '^[-._a-zA-Z0-9]+$' }
+                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: Name of the Secret. }
+                            key: { type: string, maxLength: 253, pattern: '^[-._a-zA-Z0-9]+$', description: The key in the Secret that holds the CA certificates. Defaults to ca.crt. }
                         encryption:
                           type: string
                           enum: [Auto, AES256, KMS, None]
                           description: >-
                             Server-side encryption. Defaults to Auto, which uses the bucket's default, or else AES256 if
-                            the server supports it.
+                            the server supports it. AES256 and KMS fail if they are unavailable, and None requests no
+                            encryption.
                         kmsKeyId:
                           type: string
                           maxLength: 2048
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9:/_.]*$'
                           description: The key to use with encryption KMS. Defaults to the bucket's key.
                     pvc:
+                      # +typeName: VolumeLocation
                       type: object
-                      description: A PersistentVolumeClaim of this namespace that no member uses.
+                      description: >-
+                        A PersistentVolumeClaim of this namespace that no member uses. Snapshots are encrypted only if
+                        the volume is.
                       required: [claimName]
                       properties:
-                        claimName: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
+                        claimName: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: Name of the claim. }
                         subPath:
                           type: string
                           maxLength: 512
@@ -165,8 +177,8 @@ spec:
                   type: boolean
                   default: true
                   description: >-
-                    Whether the Job verifies the stored file with a test restore, which needs as much memory as a
-                    member.
+                    Whether the Job verifies the stored file with a test restore, which needs as much memory as a member
+                    and twice the file's size on the node's disk.
                 timeoutSeconds:
                   type: integer
                   format: int32
@@ -180,58 +192,70 @@ spec:
                   properties:
                     requests:
                       type: object
+                      description: The resources that the scheduler reserves.
                       maxProperties: 16
                       additionalProperties:
                         x-kubernetes-int-or-string: true
                         pattern: '^[0-9]+([.][0-9]+)?([eE][0-9]+|[mkMGTPE]|[KMGTPE]i)?$'
                     limits:
                       type: object
+                      description: The maximum resources that the container may use.
                       maxProperties: 16
                       additionalProperties:
                         x-kubernetes-int-or-string: true
                         pattern: '^[0-9]+([.][0-9]+)?([eE][0-9]+|[mkMGTPE]|[KMGTPE]i)?$'
             status:
               type: object
+              description: The progress and result of the backup.
               properties:
-                phase: { type: string, enum: [Pending, Running, Completed, Failed, Discarding] }
-                verdict: { type: string }
-                message: { type: string }
+                phase:
+                  # +typeName: BackupPhase
+                  type: string
+                  description: The phase of the backup.
+                  enum: [Pending, Running, Completed, Failed, Discarding]
+                verdict: { type: string, description: The result or current activity in one word. See docs/backups.md. }
+                message: { type: string, description: A human-readable explanation. }
                 location:
+                  # +typeScript: BackupLocation
                   type: object
-                  description: Where the file is.
+                  description: >-
+                    Where the file is. Like object and runner, it is recorded before the Job is created and never
+                    changes.
                   x-kubernetes-preserve-unknown-fields: true
                 object: { type: string, description: The name of the file below the prefix or subPath of the location. }
-                url: { type: string }
+                url: { type: string, description: "The file's address, as s3://BUCKET/KEY or pvc://CLAIM/PATH." }
                 runner:
                   type: object
                   description: >-
                     The settings for the backup's Jobs, recorded so that the file can be deleted after the cluster is
                     gone.
                   x-kubernetes-preserve-unknown-fields: true
-                clusterId: { type: string }
+                clusterId: { type: string, description: The id of the cluster from which the backup was taken. }
                 member: { type: string, description: The member from which the backup was taken. }
-                sizeBytes: { type: integer, format: int64 }
-                size: { type: string }
-                sha256: { type: string, description: The SHA-256 checksum of the whole file. }
-                revision: { type: integer, format: int64 }
-                raftIndex: { type: integer, format: int64 }
-                serverVersion: { type: string }
-                encryption: { type: string, description: The server-side encryption that the storage reports. }
-                verified: { type: boolean }
-                startTime: { type: string, format: date-time }
-                completionTime: { type: string, format: date-time }
-                duration: { type: string }
+                sizeBytes: { type: integer, format: int64, description: The size of the file. }
+                size: { type: string, description: The size of the file for display. }
+                sha256: { type: string, description: The SHA-256 checksum of the whole file as sha256sum prints it. }
+                revision: { type: integer, format: int64, description: The revision of the data in the file. }
+                raftIndex: { type: integer, format: int64, description: The index of the last log entry in the file. }
+                serverVersion: { type: string, description: The raftbase version of the member. }
+                encryption: { type: string, description: "The server-side encryption that the storage reports: AES256, aws:kms or None." }
+                verified: { type: boolean, description: Whether the backup passed a test restore. }
+                startTime: { type: string, format: date-time, description: When the backup started. }
+                completionTime: { type: string, format: date-time, description: When the backup completed or failed. }
+                duration: { type: string, description: "How long the backup took, such as 1m12s." }
                 conditions:
                   type: array
+                  description: The conditions Complete and Failed, like those of a Job.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
                   items:
+                    # +typeName: Condition
                     type: object
                     required: [type, status, reason, message, lastTransitionTime]
                     properties:
-                      type: { type: string }
-                      status: { type: string, enum: ["True", "False", Unknown] }
-                      observedGeneration: { type: integer, format: int64 }
-                      lastTransitionTime: { type: string, format: date-time }
-                      reason: { type: string }
-                      message: { type: string }
+                      type: { type: string, description: The type of the condition. }
+                      status: { type: string, enum: ["True", "False", Unknown], description: Whether the condition holds. }
+                      observedGeneration: { type: integer, format: int64, description: The generation of the spec that the condition describes. }
+                      lastTransitionTime: { type: string, format: date-time, description: When the status last changed. }
+                      reason: { type: string, description: A machine-readable reason for the status. }
+                      message: { type: string, description: A human-readable explanation. }

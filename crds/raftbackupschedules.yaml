@@ -1,4 +1,4 @@
-# The RaftBackupSchedule resource, written by hand. docs/backups.md explains the fields, test/operator/backup/real-api.process.test.ts tries
+# The RaftBackupSchedule resource, written by hand. docs/crd-reference.md lists the fields, test/operator/backup/real-api.process.test.ts tries
 # the rules on a real API server. From clusterRef on, its spec is that of a RaftBackup (a test compares them).
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -48,12 +48,16 @@ spec:
             metadata: { type: object }
             spec:
               type: object
+              description: >-
+                When backups are taken, how long they are kept, and the spec of each RaftBackup. See docs/backups.md.
               required: [schedule, clusterRef]
               properties:
                 schedule:
                   type: string
                   maxLength: 128
-                  description: Minute, hour, day of the month, month and day of the week, as in cron.
+                  description: >-
+                    Minute, hour, day of the month, month and day of the week, as in cron. It can also be @hourly,
+                    @daily, @weekly, @monthly or @yearly.
                   x-kubernetes-validations:
                     - rule: "self.matches('^ *([-0-9A-Za-z*?,/#]+ +){4}[-0-9A-Za-z*?,/#]+ *$|^@(hourly|daily|midnight|weekly|monthly|yearly|annually)$')"
                       message: >-
@@ -75,8 +79,11 @@ spec:
                   type: integer
                   format: int32
                   minimum: 30
-                  description: How late a run may still start. If unset, the most recent missed run is always started.
+                  description: >-
+                    A run that cannot start within this time is skipped. After a pause or hibernation, the time counts
+                    from its end. If unset, the most recent missed run is always started.
                 retention:
+                  # +typeName: Retention
                   type: object
                   description: A successful backup is deleted when no rule retains it. If unset, all are kept.
                   x-kubernetes-validations:
@@ -101,15 +108,19 @@ spec:
                     - rule: self == oldSelf
                       message: spec.clusterRef cannot change; create another object for another cluster
                   properties:
-                    name: { type: string, maxLength: 45, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$' }
+                    name: { type: string, maxLength: 45, pattern: '^[a-z]([-a-z0-9]*[a-z0-9])?$', description: The name of the RaftCluster. }
                 location:
+                  # +typeName: BackupLocation
                   type: object
-                  description: Where to store the file. Defaults to spec.backup of the RaftCluster.
+                  description: >-
+                    Where to store the file. Defaults to spec.backup of the RaftCluster. Snapshots are named
+                    NAMESPACE/CLUSTER/BACKUP-UID.snap and are never overwritten.
                   x-kubernetes-validations:
                     - rule: has(self.s3) != has(self.pvc)
                       message: a location has exactly one of s3 and pvc
                   properties:
                     s3:
+                      # +typeName: S3Location
                       type: object
                       description: A bucket in Amazon S3 or an S3-compatible service.
                       required: [bucket]
@@ -160,34 +171,40 @@ spec:
                           description: A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN.
                           required: [name]
                           properties:
-                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
+                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: Name of the Secret. }
                         workloadIdentity:
                           type: boolean
-                          description: Whether Jobs get their credentials with a token of the RaftCluster's ServiceAccount.
+                          description: >-
+                            Whether Jobs get their credentials with a token of the RaftCluster's ServiceAccount. It
+                            replaces credentialsSecretRef, and defaults to false. See docs/platforms.md.
                         caSecretRef:
                           type: object
                           description: A Secret with the CA certificates for verifying the endpoint.
                           required: [name]
                           properties:
-                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
-                            key: { type: string, maxLength: 253, pattern: '^[-._a-zA-Z0-9]+$' }
+                            name: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: Name of the Secret. }
+                            key: { type: string, maxLength: 253, pattern: '^[-._a-zA-Z0-9]+$', description: The key in the Secret that holds the CA certificates. Defaults to ca.crt. }
                         encryption:
                           type: string
                           enum: [Auto, AES256, KMS, None]
                           description: >-
                             Server-side encryption. Defaults to Auto, which uses the bucket's default, or else AES256 if
-                            the server supports it.
+                            the server supports it. AES256 and KMS fail if they are unavailable, and None requests no
+                            encryption.
                         kmsKeyId:
                           type: string
                           maxLength: 2048
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9:/_.]*$'
                           description: The key to use with encryption KMS. Defaults to the bucket's key.
                     pvc:
+                      # +typeName: VolumeLocation
                       type: object
-                      description: A PersistentVolumeClaim of this namespace that no member uses.
+                      description: >-
+                        A PersistentVolumeClaim of this namespace that no member uses. Snapshots are encrypted only if
+                        the volume is.
                       required: [claimName]
                       properties:
-                        claimName: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$' }
+                        claimName: { type: string, minLength: 1, maxLength: 253, pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$', description: Name of the claim. }
                         subPath:
                           type: string
                           maxLength: 512
@@ -201,8 +218,8 @@ spec:
                   type: boolean
                   default: true
                   description: >-
-                    Whether the Job verifies the stored file with a test restore, which needs as much memory as a
-                    member.
+                    Whether the Job verifies the stored file with a test restore, which needs as much memory as a member
+                    and twice the file's size on the node's disk.
                 timeoutSeconds:
                   type: integer
                   format: int32
@@ -216,39 +233,44 @@ spec:
                   properties:
                     requests:
                       type: object
+                      description: The resources that the scheduler reserves.
                       maxProperties: 16
                       additionalProperties:
                         x-kubernetes-int-or-string: true
                         pattern: '^[0-9]+([.][0-9]+)?([eE][0-9]+|[mkMGTPE]|[KMGTPE]i)?$'
                     limits:
                       type: object
+                      description: The maximum resources that the container may use.
                       maxProperties: 16
                       additionalProperties:
                         x-kubernetes-int-or-string: true
                         pattern: '^[0-9]+([.][0-9]+)?([eE][0-9]+|[mkMGTPE]|[KMGTPE]i)?$'
             status:
               type: object
+              description: The observed state of the schedule.
               properties:
-                observedGeneration: { type: integer, format: int64 }
-                verdict: { type: string }
-                lastScheduleTime: { type: string, format: date-time, description: "The scheduled time of the most recent run, whether it started or was missed." }
-                nextScheduleTime: { type: string, format: date-time }
+                observedGeneration: { type: integer, format: int64, description: The generation of the spec that this status describes. }
+                verdict: { type: string, description: The reason of the Healthy condition. }
+                lastScheduleTime: { type: string, format: date-time, description: "The scheduled time of the most recent run, whether it started or was missed. No run up to this time will be started." }
+                nextScheduleTime: { type: string, format: date-time, description: When the next run is due. }
                 owedSince: { type: string, format: date-time, description: The time since which a successful backup has been due. }
-                activeSince: { type: string, format: date-time, description: When the schedule was last changed or resumed. }
-                lastSuccessfulTime: { type: string, format: date-time }
-                lastSuccessfulBackup: { type: string }
-                backups: { type: integer, format: int32 }
+                activeSince: { type: string, format: date-time, description: "When the schedule was last changed or resumed, or its cluster woke. Lateness counts from this time at the earliest." }
+                lastSuccessfulTime: { type: string, format: date-time, description: The time of the newest successful backup. }
+                lastSuccessfulBackup: { type: string, description: The name of the newest successful RaftBackup. }
+                backups: { type: integer, format: int32, description: The number of successful backups retained. }
                 conditions:
                   type: array
+                  description: The only condition is Healthy.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys: [type]
                   items:
+                    # +typeName: Condition
                     type: object
                     required: [type, status, reason, message, lastTransitionTime]
                     properties:
-                      type: { type: string }
-                      status: { type: string, enum: ["True", "False", Unknown] }
-                      observedGeneration: { type: integer, format: int64 }
-                      lastTransitionTime: { type: string, format: date-time }
-                      reason: { type: string }
-                      message: { type: string }
+                      type: { type: string, description: The type of the condition. }
+                      status: { type: string, enum: ["True", "False", Unknown], description: Whether the condition holds. }
+                      observedGeneration: { type: integer, format: int64, description: The generation of the spec that the condition describes. }
+                      lastTransitionTime: { type: string, format: date-time, description: When the status last changed. }
+                      reason: { type: string, description: A machine-readable reason for the status. }
+                      message: { type: string, description: A human-readable explanation. }

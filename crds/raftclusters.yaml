@@ -1,6 +1,9 @@
 # The RaftCluster resource, written by hand. An accepted spec is applied, or reported as pending (condition UpToDate,
-# status.updatedReplicas). A field is added together with the code that implements it. docs/operator.md explains the fields, and
+# status.updatedReplicas). A field is added together with the code that implements it. docs/crd-reference.md lists the fields, and
 # test/operator/crd.process.test.ts tries every rule on a real API server.
+#
+# `make generate` derives the operator's types and defaults and that page from crds/. Comments that begin with a plus sign are
+# markers for it, which operator/generate-crds/schema.ts explains.
 #
 # Before Kubernetes 1.34, the estimate of a rule's cost ignores maxLength on an int-or-string field and assumes 3 MB. Each
 # string(), isQuantity() or quantity() of such a field then costs 0.3 million, times the sizes of the lists and maps around
@@ -216,7 +219,10 @@ spec:
               type: object
             spec:
               type: object
-              description: The desired state of the cluster.
+              description: >-
+                The desired state of the cluster. Only version is required. A change takes effect immediately and
+                restarts no pod, unless the description of the field or of its parent says otherwise. See
+                docs/managing-clusters.md.
               required: [version]
               x-kubernetes-validations:
                 - rule: >-
@@ -250,6 +256,7 @@ spec:
                   optionalOldSelf: true
                   fieldPath: .application.clients
                   message: client pods need raftbase 0.4.0 or later; upgrade the image and spec.version first
+                  # +upgradeOnly: true
                 - rule: self.update.backupBefore != 'Required' || has(self.backup)
                   message: spec.update.backupBefore Required needs spec.backup, which says where the backup goes
               properties:
@@ -272,12 +279,13 @@ spec:
                     that field is set.
                   x-kubernetes-validations:
                     - rule: self.matches('^[0-9]{1,18}[.][0-9]{1,18}[.][0-9]+(-[0-9A-Za-z.-]+)?$')
-                      message: spec.version must be a version such as 0.2.1 or 0.3.0-rc.1, without a v before it
+                      message: spec.version must be a version such as 1.2.3 or 1.3.0-rc.1, without a v before it
                 application:
+                  # +typeName: ApplicationSpec
                   type: object
                   description: >-
-                    Your own program, which calls startMember(), runs in place of the member image. spec.version names the
-                    raftbase that it embeds.
+                    Your own program, which calls startMember(), runs in place of the member image. spec.version names
+                    the raftbase that it embeds. A change starts a rollout. See docs/applications.md.
                   required: [image]
                   x-kubernetes-validations:
                     - rule: '!has(self.plainVoters) || !self.plainVoters || has(self.clients)'
@@ -362,6 +370,7 @@ spec:
                             - rule: self.matches('^/[!-~]*$')
                               message: spec.application.readinessCheck.path begins with a slash and has no spaces, such as /ready
                     clients:
+                      # +typeName: ClientsSpec
                       type: object
                       description: >-
                         Adds instances of the program that do not vote and have no volume. They run in the Deployment
@@ -373,7 +382,8 @@ spec:
                           minimum: 0
                           description: >-
                             The number of client pods. Leave it out if an autoscaler scales the Deployment NAME-clients,
-                            which then starts with one pod.
+                            which then starts with one pod. In that case, write clients: {}. Changing only this number
+                            restarts no pod.
                         resources:
                           type: object
                           description: The resources of each client pod's container. The default is spec.resources.
@@ -397,7 +407,7 @@ spec:
                       type: boolean
                       description: >-
                         If true, the voters run the member image and only the client pods run the program, so that its
-                        crashes and memory use cannot affect the quorum.
+                        crashes and memory use cannot affect the quorum. Defaults to false.
                 paused:
                   type: boolean
                   default: false
@@ -411,28 +421,30 @@ spec:
                     Rejects deletion of this cluster while true. Without the chart's admission policy, a deletion is
                     accepted but blocked: members and volumes remain until this field is set to false.
                 clusterDomain:
+                  # +operatorDefault: cluster.local
                   type: string
                   minLength: 1
                   maxLength: 63
                   description: >-
-                    The DNS domain of the Kubernetes cluster. Defaults to cluster.local. It is part of every peer URL
-                    and cannot be changed once the cluster has formed.
+                    The DNS domain of the Kubernetes cluster. Defaults to cluster.local. It is part of every peer URL,
+                    so you can correct it only until the cluster has formed.
                   x-kubernetes-validations:
                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                       message: >-
                         spec.clusterDomain must be a DNS domain such as cluster.local: lower-case letters, digits and
                         dashes between dots, and no dot at its end
                 image:
+                  # +operatorDefault: {}
                   type: object
-                  description: Where the members' image comes from.
+                  description: Where the members' image comes from. A change starts a rollout.
                   properties:
                     repository:
                       type: string
                       minLength: 1
                       maxLength: 255
                       description: >-
-                        The image name without a tag; the tag is spec.version. Defaults to the member image configured
-                        in the operator.
+                        The image name without a tag; the tag is spec.version. Defaults to memberImage.repository of the
+                        operator's chart.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-zA-Z0-9][a-zA-Z0-9._:/-]*$') && !self.contains('://')
                           message: >-
@@ -446,12 +458,14 @@ spec:
                       maxProperties: 16
                       additionalProperties: { type: string, maxLength: 71, pattern: '^sha256:[0-9a-f]{64}$' }
                       description: >-
-                        The digest of the image for each version. A rollback and the backup before an upgrade use that of
-                        the previous version.
+                        The digest of the image for each version. A rollback and the backup before an upgrade use that
+                        of the previous version. See docs/platforms.md.
                     pullPolicy:
                       type: string
                       enum: [Always, IfNotPresent, Never]
-                      description: The image pull policy. Defaults to Never for images named raftbase/NAME, and otherwise as in Kubernetes.
+                      description: >-
+                        The image pull policy. Defaults to Never for the images of a checkout, which are named
+                        raftbase/NAME, and otherwise as in Kubernetes.
                     pullSecrets:
                       type: array
                       maxItems: 8
@@ -483,7 +497,7 @@ spec:
                       description: >-
                         The size of each volume, at least 256Mi. Plan for three times the quota plus 512Mi. Raising it
                         expands the volumes one at a time. If the StorageClass does not support expansion, the members
-                        move to new volumes one at a time.
+                        move to new volumes one at a time. Volumes cannot shrink. See docs/production.md.
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('256Mi')) >= 0
                           message: spec.storage.size must be a quantity of at least 256Mi
@@ -493,7 +507,7 @@ spec:
                       maxLength: 253
                       description: >-
                         The StorageClass of the volumes. If unset, the default class is used. Changing it moves the
-                        members to new volumes one at a time.
+                        members to new volumes one at a time. Once set, it cannot be removed.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: >-
@@ -512,11 +526,12 @@ spec:
                         What happens to a member's volume on scale-down. A retained volume is deleted when a new member
                         needs its name.
                 resources:
+                  # +operatorDefault: {}
                   type: object
                   description: >-
                     The resources of each member's container. The memory limit also determines the default of
                     server.quotaBackendBytes. Where neither a request nor a limit is set, a member requests 100m of CPU
-                    and 128Mi of memory.
+                    and 128Mi of memory. A change starts a rollout.
                   x-kubernetes-validations:
                     # One rule for all resources would cost too much. The second cannot afford to skip a malformed quantity.
                     - &common-requests-within-limits
@@ -556,7 +571,7 @@ spec:
                 scheduling:
                   type: object
                   default: { antiAffinity: Preferred }
-                  description: Where the members run.
+                  description: Where the members run. A change starts a rollout.
                   properties:
                     antiAffinity:
                       type: string
@@ -646,10 +661,12 @@ spec:
                       maxLength: 253
                       description: PriorityClass of the members' pods.
                 podMetadata:
+                  # +operatorDefault: {}
+                  # +typeName: PodMetadataSpec
                   type: object
                   description: >-
                     Additional labels and annotations for the pods of members and Jobs. Those that the operator sets
-                    cannot be overridden.
+                    cannot be overridden. A change starts a rollout.
                   x-kubernetes-validations:
                     - rule: >-
                         !has(self.labels) || self.labels.all(k, !k.startsWith('raftbase.io/')
@@ -685,8 +702,10 @@ spec:
                       additionalProperties:
                         type: string
                         maxLength: 4096
-                      description: Additional annotations.
+                      description: >-
+                        Additional annotations. Changing kubectl.kubernetes.io/restartedAt restarts the cluster.
                 serviceAccount:
+                  # +typeName: ServiceAccountSpec
                   type: object
                   description: The identity of the pods of members and Jobs.
                   x-kubernetes-validations:
@@ -698,24 +717,29 @@ spec:
                       type: string
                       maxLength: 253
                       pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'
-                      description: An existing ServiceAccount to use in place of NAME-member.
+                      description: An existing ServiceAccount to use in place of NAME-member. A change starts a rollout.
                     annotations:
                       type: object
                       maxProperties: 32
                       additionalProperties: { type: string, maxLength: 4096 }
-                      description: Annotations of the ServiceAccount NAME-member, such as a cloud role.
+                      description: >-
+                        Annotations of the ServiceAccount NAME-member, such as a cloud role. Running pods are not
+                        restarted.
                       x-kubernetes-validations:
                         - rule: self.all(k, !k.startsWith('raftbase.io/'))
                           message: annotations of raftbase.io/ are set by the operator
                     automountToken:
                       type: boolean
-                      description: Whether the members' pods get a token for the Kubernetes API. The default is false.
+                      description: >-
+                        Whether the members' pods get a token for the Kubernetes API. The default is false. A change
+                        starts a rollout.
                 # This is the part of a pod's schema that the restricted Pod Security level allows.
                 pod:
+                  # +typeName: PodAdditions
                   type: object
                   description: >-
                     Additions to the members' pods. Environment variables, mounts and security contexts also apply to
-                    Jobs. A change is rolled out one member at a time.
+                    Jobs. A change is rolled out one member at a time. See docs/platforms.md.
                   x-kubernetes-validations:
                     - rule: '!has(self.volumeMounts) || self.volumeMounts.all(m, has(self.volumes) && self.volumes.exists(v, v.name == m.name))'
                       fieldPath: .volumeMounts
@@ -989,6 +1013,7 @@ spec:
                           properties:
                             level: { type: string, description: The SELinux level. }
                     containerSecurityContext: &container-security
+                      # +typeName: ContainerSecurity
                       type: object
                       description: Fields that override those of the container's security context.
                       properties:
@@ -1012,6 +1037,7 @@ spec:
                       x-kubernetes-list-map-keys: [name]
                       description: Containers that run before the member starts.
                       items:
+                        # +typeName: AddedContainer
                         type: object
                         required: [name, image]
                         x-kubernetes-validations:
@@ -1086,6 +1112,7 @@ spec:
                                 additionalProperties: *quantity-pattern
                           securityContext: *container-security
                           startupProbe: &probe
+                            # +typeName: ContainerProbe
                             type: object
                             description: A check by the kubelet.
                             properties:
@@ -1147,6 +1174,7 @@ spec:
                       x-kubernetes-list-map-keys: [name]
                       description: Containers that run beside the member and reach it on localhost.
                       items:
+                        # +typeName: AddedContainer
                         type: object
                         required: [name, image]
                         x-kubernetes-validations:
@@ -1172,7 +1200,8 @@ spec:
                       type: string
                       maxLength: 16
                       default: 100ms
-                      description: Time between heartbeats of the leader, 10ms to 10s, as whole ms or s.
+                      description: >-
+                        Time between heartbeats of the leader, 10ms to 10s, as whole ms or s. A change starts a rollout.
                       x-kubernetes-validations:
                         - rule: >-
                             self.matches('^0*[0-9]{1,9}(ms|s)$')
@@ -1184,20 +1213,23 @@ spec:
                       default: 1s
                       description: >-
                         Time without a leader before an election, at least 5 times heartbeatInterval, at most 50s, as
-                        whole ms or s.
+                        whole ms or s. Across data centers, allow ten round trips. A change starts a rollout.
                       x-kubernetes-validations:
                         - rule: self.matches('^0*[0-9]{1,9}(ms|s)$') && duration(self) <= duration('50s')
                           message: spec.raft.electionTimeout must be at most 50s, as whole ms or s
                     snapshotLogSize:
                       x-kubernetes-int-or-string: true
                       default: 64Mi
-                      description: Amount of log after which a member takes a snapshot, 64Ki to 64Gi.
+                      description: >-
+                        The minimum amount of log between two snapshots, 64Ki to 64Gi. A large store waits longer.
+                        Members load a change within two minutes, without a restart.
                       x-kubernetes-validations:
                         - rule: >-
                             isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('64Ki')) >= 0
                             && quantity(string(self)).compareTo(quantity('64Gi')) <= 0
                           message: spec.raft.snapshotLogSize must be a quantity from 64Ki to 64Gi
                 server:
+                  # +operatorDefault: {}
                   type: object
                   description: Quota and compaction settings. Members load a change within two minutes, without a restart.
                   properties:
@@ -1207,7 +1239,8 @@ spec:
                       description: >-
                         The total size of keys, values and history above which writes are rejected. It must be 1Mi to
                         64Gi and less than the memory limit. Defaults to (memory limit - 160Mi) / 4, at most 2Gi. A
-                        cluster that had a larger quota keeps it, up to half of the limit.
+                        cluster that had a larger quota keeps it, up to half of the limit. The operator may cap it, and
+                        then reports QuotaTooLarge. See docs/production.md.
                       x-kubernetes-validations:
                         - rule: >-
                             isQuantity(string(self)) && quantity(string(self)).compareTo(quantity('1Mi')) >= 0
@@ -1216,9 +1249,9 @@ spec:
                     compactAtQuota:
                       type: boolean
                       description: >-
-                        Compacts the oldest history before it fills the quota, instead of rejecting writes. If unset,
-                        it is true unless a release before 0.4.0 created the store. The field takes effect once the
-                        cluster runs 0.4.0 or later and its upgrade is finalized.
+                        Compacts the oldest history before it fills the quota, instead of rejecting writes. If unset, it
+                        is true for a new store; for an upgraded one, see docs/upgrading.md. The field takes effect at
+                        feature level 3.
                     autoCompaction:
                       type: object
                       required: [mode, retention]
@@ -1247,6 +1280,7 @@ spec:
                             How much history is kept: a time in h, m and s, such as 1h30m, or the number of newest
                             revisions.
                 tls:
+                  # +typeName: TlsSpec
                   type: object
                   x-kubernetes-validations:
                     - rule: >-
@@ -1269,7 +1303,8 @@ spec:
                           message: issuerRef is required with source CertManager, and not allowed otherwise
                       description: >-
                         TLS for etcd clients and the REST API. The Secret NAME-client-tls holds a client certificate,
-                        its key and the CA bundle for applications. Probes and metrics stay on plain HTTP.
+                        its key and the CA bundle for applications. Probes and metrics stay on plain HTTP. Adding it or
+                        changing its mode starts a rollout. Other changes need no restart.
                       properties:
                         mode:
                           type: string
@@ -1282,7 +1317,9 @@ spec:
                           type: array
                           maxItems: 32
                           x-kubernetes-list-type: set
-                          description: Additional names in the server certificate, in lower case. A change restarts no member.
+                          description: >-
+                            Additional names in the server certificate, in lower case. A change restarts no member. A
+                            certificate that you provide must cover them.
                           items:
                             type: string
                             maxLength: 253
@@ -1291,7 +1328,9 @@ spec:
                           type: array
                           maxItems: 32
                           x-kubernetes-list-type: set
-                          description: Additional IP addresses in the server certificate.
+                          description: >-
+                            Additional IP addresses in the server certificate. A certificate that you provide must cover
+                            them.
                           items:
                             type: string
                             maxLength: 39
@@ -1411,8 +1450,8 @@ spec:
                     - rule: '!self.enabled || has(self.rootCredentialsSecretRef)'
                       message: spec.auth.enabled needs rootCredentialsSecretRef, the Secret with the password of root
                   description: >-
-                    Users, roles and permissions, as in etcd. Requires tls.client and version 0.2.0 or later. Changes do
-                    not restart members.
+                    Users, roles and permissions, as in etcd. Requires tls.client and feature level 1. Changes do not
+                    restart members.
                   properties:
                     enabled:
                       type: boolean
@@ -1437,10 +1476,12 @@ spec:
                             A Secret in this namespace, with the password under the key password: one line of at most 72
                             bytes, without a trailing newline.
                 services:
+                  # +operatorDefault: {}
                   type: object
                   description: The Services clients use.
                   properties:
                     client:
+                      # +operatorDefault: {}
                       type: object
                       description: The Service NAME-client, which routes to all ready members.
                       properties:
@@ -1476,6 +1517,7 @@ spec:
                             - rule: self.all(k, !k.startsWith('raftbase.io/'))
                               message: annotations of raftbase.io/ are set by the operator
                     leader:
+                      # +operatorDefault: {}
                       type: object
                       description: The Service NAME-leader, which routes only to the leader.
                       properties:
@@ -1565,6 +1607,7 @@ spec:
                         has not caught up by then is removed and added again. This is also the rollback window: an
                         upgrade becomes final once all members have been healthy for this long.
                 monitoring:
+                  # +operatorDefault: {}
                   type: object
                   description: >-
                     Prometheus operator resources for this cluster. They require that operator's CRDs and the chart
@@ -1572,6 +1615,7 @@ spec:
                     can monitor all clusters at once.
                   properties:
                     podMonitor:
+                      # +operatorDefault: {}
                       type: object
                       description: A PodMonitor, named after the cluster, that scrapes the members.
                       properties: &monitor
@@ -1582,6 +1626,7 @@ spec:
                             Whether to create the resource. An existing one that the cluster does not own is left
                             unchanged.
                         labels:
+                          # +operatorDefault: {}
                           type: object
                           maxProperties: 32
                           additionalProperties:
@@ -1600,6 +1645,7 @@ spec:
                               message: spec.monitoring labels have an invalid key or value
                           description: Labels by which Prometheus selects the resource.
                     prometheusRule:
+                      # +operatorDefault: {}
                       type: object
                       description: A PrometheusRule, named after the cluster, with the per-cluster alerts of docs/alerts.md.
                       properties: *monitor
@@ -1634,17 +1680,20 @@ spec:
                       default: 1
                       description: >-
                         The maximum number of automatic replacements per hour. Further ones need approval, as with
-                        Manual.
+                        Manual. 0 disables automatic replacement.
                 backup:
+                  # +typeName: BackupSpec
                   type: object
                   description: >-
                     The default location for this cluster's backups. Pre-upgrade backups and the archive are stored here
-                    too.
+                    too. Snapshots are named NAMESPACE/CLUSTER/BACKUP-UID.snap and are never overwritten. See
+                    docs/backups.md.
                   x-kubernetes-validations: &one-location
                     - rule: has(self.s3) != has(self.pvc)
                       message: a location has exactly one of s3 and pvc
                   properties:
                     s3: &s3
+                      # +typeName: S3Location
                       type: object
                       description: A bucket in Amazon S3 or an S3-compatible service.
                       required: [bucket]
@@ -1702,7 +1751,9 @@ spec:
                               description: Name of the Secret.
                         workloadIdentity:
                           type: boolean
-                          description: Whether Jobs get their credentials with a token of the RaftCluster's ServiceAccount.
+                          description: >-
+                            Whether Jobs get their credentials with a token of the RaftCluster's ServiceAccount. It
+                            replaces credentialsSecretRef, and defaults to false. See docs/platforms.md.
                         caSecretRef:
                           type: object
                           description: A Secret with the CA certificates for verifying the endpoint.
@@ -1723,15 +1774,19 @@ spec:
                           enum: [Auto, AES256, KMS, None]
                           description: >-
                             Server-side encryption. Defaults to Auto, which uses the bucket's default, or else AES256 if
-                            the server supports it.
+                            the server supports it. AES256 and KMS fail if they are unavailable, and None requests no
+                            encryption.
                         kmsKeyId:
                           type: string
                           maxLength: 2048
                           pattern: '^[A-Za-z0-9][-A-Za-z0-9:/_.]*$'
                           description: The key to use with encryption KMS. Defaults to the bucket's key.
                     pvc: &pvc
+                      # +typeName: VolumeLocation
                       type: object
-                      description: A PersistentVolumeClaim of this namespace that no member uses.
+                      description: >-
+                        A PersistentVolumeClaim of this namespace that no member uses. Snapshots are encrypted only if
+                        the volume is.
                       required: [claimName]
                       properties:
                         claimName:
@@ -1749,6 +1804,7 @@ spec:
                                 subPath must be slash-separated segments of letters, digits and -._=, none of them . or
                                 ..
                     archive:
+                      # +typeName: ArchiveSpec
                       type: object
                       description: >-
                         Continuously archives every change to this location for point-in-time recovery. An empty object
@@ -1766,10 +1822,11 @@ spec:
                           maxLength: 6
                           pattern: '^(([5-9][0-9]|[1-9][0-9]{2,3})ms|[1-9][0-9]{0,3}[smh])$'
                           description: >-
-                            How long a change may wait for its upload, such as 500ms, 10s or 1m, from 50ms. A longer
-                            interval saves requests, but a disaster loses more. A change never waits much longer than a
-                            minute. Defaults to 1s.
+                            How long a change may wait for its upload, in ms, s, m or h, from 50ms. A longer interval
+                            saves requests, but a disaster loses more. More than a minute acts as a minute. Defaults to
+                            1s.
                         encryptionKeySecretRef: &archive-key
+                          # +typeName: KeySecretRef
                           type: object
                           description: >-
                             A Secret with the archive's encryption keys. The first key encrypts, and all keys decrypt.
@@ -1805,6 +1862,7 @@ spec:
                               description: The maximum resources that the archiver may use.
                               additionalProperties: *quantity
                 bootstrap:
+                  # +typeName: BootstrapSpec
                   type: object
                   description: >-
                     The initial data of the cluster. If unset, the cluster starts empty. You can correct this field
@@ -1814,10 +1872,11 @@ spec:
                       message: spec.bootstrap has exactly one of restore and adopt
                   properties:
                     restore:
+                      # +typeName: RestoreSpec
                       type: object
                       description: >-
                         Restores a backup or snapshot into this cluster, which gets a new identity. The file is verified
-                        before any member is created. Requires version 0.2.0 or later.
+                        before any member is created. See docs/restore.md.
                       x-kubernetes-validations:
                         - rule: '[has(self.backupRef), has(self.location), has(self.url)].exists_one(given, given)'
                           message: spec.bootstrap.restore has exactly one of backupRef, location and url
@@ -1839,6 +1898,7 @@ spec:
                               pattern: '^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$'
                               description: The name of the referenced object.
                         location:
+                          # +typeName: BackupLocation
                           type: object
                           description: The bucket or the volume that has the file.
                           x-kubernetes-validations: *one-location
@@ -1856,6 +1916,7 @@ spec:
                                 spec.bootstrap.restore.object is a path inside the location, such as prod/demo.snap: no URL, no
                                 slash at its beginning, no .. and no $
                         pointInTime:
+                          # +typeName: PointInTimeSpec
                           type: object
                           required: [to]
                           description: >-
@@ -1897,7 +1958,7 @@ spec:
                       type: object
                       description: >-
                         Reuses the volumes retained from a deleted RaftCluster of the same name. It never falls back to
-                        an empty cluster.
+                        an empty cluster. An empty object accepts the volumes of any cluster with that name.
                       properties:
                         clusterId:
                           type: string
@@ -1909,12 +1970,13 @@ spec:
                             - rule: self.matches('^[0-9a-f]{16}$')
                               message: spec.bootstrap.adopt.clusterId must be 16 lower-case hex digits, as status.clusterId had them
                 recovery:
+                  # +typeName: RecoverySpec
                   type: object
                   required: [requestId, acceptDataLoss]
                   description: >-
                     Rebuilds the cluster from one surviving member after a permanent loss of quorum. The volumes of all
                     other members are deleted. Each request is evaluated once, when the operator first sees it, and
-                    status.recovery reports the result.
+                    status.recovery reports the result. See docs/restore.md.
                   x-kubernetes-validations:
                     - rule: self == oldSelf || self.requestId != oldSelf.requestId
                       message: a changed spec.recovery needs a new requestId
@@ -1950,6 +2012,7 @@ spec:
                   format: int64
                   description: The generation of the spec that this status describes.
                 phase:
+                  # +typeName: Phase
                   type: string
                   enum:
                     - Pending
@@ -1966,7 +2029,9 @@ spec:
                     - Paused
                     - Deleting
                     - Failed
-                  description: The state in one word, derived from the conditions.
+                  description: >-
+                    The state in one word, derived from the conditions. kubectl shows it as STATUS, and docs/operator.md
+                    explains each phase.
                 problem:
                   type: string
                   maxLength: 64
@@ -1976,6 +2041,7 @@ spec:
                   format: date-time
                   description: >-
                     When the operator last confirmed this status. It does so every minute, even if nothing has changed.
+                    After more than two minutes, the status may be stale, so check the operator's pods.
                 ready:
                   type: string
                   maxLength: 16
@@ -2019,17 +2085,22 @@ spec:
                   maxLength: 32
                   description: USER:GROUP from the ranges that OpenShift has assigned to the namespace. Pods run with them by default.
                 application:
+                  # +typeName: ApplicationStatus
                   type: object
                   description: The state of spec.application.
                   properties:
                     proven:
+                      # +typeScript: Pick<RaftClusterSpec, 'version' | 'application'>
+                      # +typeName: Release
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                       x-kubernetes-map-type: atomic
                       description: >-
                         The last spec.version and spec.application whose rollout became final. A rollback returns to
-                        them.
+                        them. The application is absent if plain members ran.
                     failed:
+                      # +typeName: FailedRollout
+                      # +alwaysSet: [image, template, message]
                       type: object
                       description: The rollout that the operator has rolled back.
                       properties:
@@ -2046,6 +2117,8 @@ spec:
                           maxLength: 1024
                           description: What the rollout waited for when its deadline passed.
                     divergence:
+                      # +typeName: Divergence
+                      # +alwaysSet: [revision, message]
                       type: object
                       description: >-
                         Set if a state machine diverged during the rollout, which then cannot continue or become final.
@@ -2059,6 +2132,8 @@ spec:
                           maxLength: 1024
                           description: The pod and its error.
                     clients:
+                      # +typeName: ClientsStatus
+                      # +alwaysSet: [ready, replicas, readyReplicas, updatedReplicas]
                       type: object
                       description: The state of the Deployment NAME-clients.
                       properties:
@@ -2079,6 +2154,8 @@ spec:
                           format: int32
                           description: The number of client pods that run the current template.
                         trial:
+                          # +typeName: ClientTrial
+                          # +alwaysSet: [template, since]
                           type: object
                           description: Set while the client pods run a release whose rollback window is open.
                           properties:
@@ -2095,6 +2172,8 @@ spec:
                       maxItems: 100
                       description: The state machines that all instances have open.
                       items:
+                        # +typeName: MachineStatus
+                        # +alwaysSet: [name, activeVersion, knownVersion]
                         type: object
                         properties:
                           name:
@@ -2116,7 +2195,8 @@ spec:
                   format: int32
                   description: >-
                     The revision of the operator's pod template that the pods use. A newer revision is applied with the
-                    next change that recreates the pods, or when approved with the annotation raftbase.io/restamp.
+                    next change that recreates the pods, or when approved with the annotation raftbase.io/restamp. The
+                    operator reads this field if the StatefulSet, which also records it, is lost.
                 rollbackRendererRevision:
                   type: integer
                   format: int32
@@ -2130,6 +2210,7 @@ spec:
                   format: int64
                   description: Membership changes the cluster has applied.
                 bootstrap:
+                  # +alwaysSet: [replicas, token, startedAt]
                   type: object
                   description: The bootstrap parameters, recorded before the members were created.
                   properties:
@@ -2150,6 +2231,8 @@ spec:
                       format: date-time
                       description: When the cluster formed.
                 leader:
+                  # +typeName: LeaderStatus
+                  # +alwaysSet: [name, raftId, term, since]
                   type: object
                   description: The leader, as confirmed by a majority of the voters. Absent if there is none.
                   properties:
@@ -2170,6 +2253,8 @@ spec:
                       format: date-time
                       description: When the operator first saw it lead in this term.
                 operation:
+                  # +typeName: OperationStatus
+                  # +alwaysSet: [step]
                   type: object
                   description: The operation in progress, if any.
                   required: [type]
@@ -2224,6 +2309,8 @@ spec:
                   maxLength: 32
                   description: Size of the smallest volume that a member has.
                 restore:
+                  # +typeName: RestoreStatus
+                  # +alwaysSet: [phase, message, startedAt]
                   type: object
                   description: The progress of spec.bootstrap.restore.
                   properties:
@@ -2246,7 +2333,9 @@ spec:
                     source:
                       type: string
                       maxLength: 1024
-                      description: The source file, set once it has been verified.
+                      description: >-
+                        The source file, set once it has been verified. The timeline, checksum, size and revision are
+                        set with it.
                     timeline:
                       type: string
                       description: The archive timeline that contains the requested point.
@@ -2268,6 +2357,7 @@ spec:
                   x-kubernetes-list-type: atomic
                   description: During a loss of quorum, the members that have data, the most up-to-date first.
                   items:
+                    # +typeName: SurvivorStatus
                     type: object
                     required: [name, term, index]
                     properties:
@@ -2292,6 +2382,8 @@ spec:
                         format: date-time
                         description: When the member last knew a leader. It has no later writes.
                 recovery:
+                  # +typeName: RecoveryStatus
+                  # +alwaysSet: [requestId, phase, message, startedAt]
                   type: object
                   description: The result of the most recent spec.recovery.
                   properties:
@@ -2318,7 +2410,9 @@ spec:
                     survivor:
                       type: string
                       maxLength: 63
-                      description: The member from which the cluster is rebuilt.
+                      description: >-
+                        The member from which the cluster is rebuilt. It is fixed from Rewriting on, as are incarnation,
+                        term and index.
                     incarnation:
                       type: integer
                       format: int64
@@ -2339,11 +2433,13 @@ spec:
                       type: array
                       maxItems: 32
                       x-kubernetes-list-type: atomic
-                      description: The ids of earlier requests, which are not evaluated again.
+                      description: The ids of earlier requests, which are not evaluated again. The newest is last.
                       items:
                         type: string
                         maxLength: 64
                 archive:
+                  # +typeName: ArchiveStatus
+                  # +alwaysSet: [url, undoFlags]
                   type: object
                   description: What spec.backup.archive has stored. It is refreshed about twice a minute.
                   properties:
@@ -2361,6 +2457,7 @@ spec:
                       type: string
                       description: The timeline that this cluster writes.
                     earliest:
+                      # +alwaysSet: [revision, time]
                       type: object
                       description: The oldest point of the timeline that can be restored.
                       properties: &archive-point
@@ -2372,18 +2469,22 @@ spec:
                           type: string
                           description: The cluster's time, in RFC 3339.
                     window:
+                      # +alwaysSet: [from, to]
                       type: object
                       description: The newest span in which every point can be restored.
                       properties: &archive-span
                         from:
+                          # +alwaysSet: [revision, time]
                           type: object
                           description: The start of the span.
                           properties: *archive-point
                         to:
+                          # +alwaysSet: [revision, time]
                           type: object
                           description: The end of the span.
                           properties: *archive-point
                     lastGap:
+                      # +alwaysSet: [from, to]
                       type: object
                       description: The newest span that cannot be restored.
                       properties: *archive-span
@@ -2408,6 +2509,8 @@ spec:
                       format: int64
                       description: The size of the timeline.
                 lastBackup:
+                  # +typeName: LastBackup
+                  # +alwaysSet: [name, completionTime, revision, sizeBytes, verified, url]
                   type: object
                   description: The newest successful backup of this cluster.
                   properties:
@@ -2436,8 +2539,11 @@ spec:
                   type: array
                   maxItems: 128
                   x-kubernetes-list-type: atomic
-                  description: The member replacements started within the last hour.
+                  description: >-
+                    The member replacements started within the last hour. They count against
+                    spec.selfHeal.maxReplacementsPerHour.
                   items:
+                    # +typeName: ReplacementStatus
                     type: object
                     required: [member, startedAt, reason]
                     properties:
@@ -2460,6 +2566,8 @@ spec:
                   x-kubernetes-list-map-keys: [name]
                   description: Each member as it was last observed.
                   items:
+                    # +typeName: MemberStatus
+                    # +alwaysSet: [role, healthy, lastTransitionTime]
                     type: object
                     required: [name]
                     properties:
@@ -2476,11 +2584,13 @@ spec:
                         format: int64
                         description: How many times the member has started on a blank volume.
                       role:
+                        # +typeName: MemberRole
                         type: string
                         enum: [Leader, Follower, Candidate, Learner, Joining, Parked, Removed, Stopped, Unknown]
                         description: >-
                           The member's Raft role. It is Unknown if the member does not respond, and Stopped during
-                          hibernation.
+                          hibernation. A Joining member has not reported a role yet. A Parked member runs without
+                          participating, and reports why.
                       healthy:
                         type: boolean
                         description: Whether the member responds and serves requests.
@@ -2523,6 +2633,7 @@ spec:
                     type: string
                     maxLength: 512
                 connection:
+                  # +alwaysSet: [client, api]
                   type: object
                   description: How applications in the Kubernetes cluster connect.
                   properties:
@@ -2540,6 +2651,7 @@ spec:
                   x-kubernetes-list-type: atomic
                   description: The cluster's certificates and their validity periods.
                   items:
+                    # +typeName: CertificateStatus
                     type: object
                     required: [role, notBefore, notAfter]
                     properties:
@@ -2562,6 +2674,7 @@ spec:
                   x-kubernetes-list-map-keys: [type]
                   description: The conditions of the cluster. docs/operator.md explains each type and reason.
                   items:
+                    # +typeName: Condition
                     type: object
                     required: [type, status, lastTransitionTime, reason, message]
                     properties:

@@ -1,0 +1,19 @@
+// Writes the files that are derived from the CRDs of crds/. `make generate` runs it.
+
+import { writeFileSync } from 'node:fs'
+import { renderReference } from './reference.ts'
+import { readCrd } from './schema.ts'
+
+/** Returns the text of each generated file by its path in the repository. */
+export function generatedFiles(): Readonly<Record<string, string>> {
+  const cluster = readCrd('raftclusters')
+  const crds = [cluster, readCrd('raftbackups'), readCrd('raftbackupschedules')]
+  return {
+    'docs/crd-reference.md': renderReference(crds),
+  }
+}
+
+if (import.meta.main) {
+  for (const [path, text] of Object.entries(generatedFiles()))
+    writeFileSync(new URL(`../../${path}`, import.meta.url), text)
+}
