@@ -107,7 +107,7 @@ export class Family<Metric> {
 interface MetricOptions {
   /** `raftbase_<module>_<thing>_<unit>`. */
   readonly name: string
-  /** One sentence for people, also found in docs/metrics.md. */
+  /** The description for people, which `make generate` copies to docs/metrics.md. */
   readonly help: string
 }
 
@@ -115,6 +115,11 @@ interface FamilyOptions extends MetricOptions {
   readonly labelNames: readonly string[]
   /** The limit on distinct combinations of label values. The default is 128. */
   readonly seriesMax?: number
+}
+
+export interface MetricDescription extends MetricOptions {
+  readonly type: string
+  readonly labelNames: readonly string[]
 }
 
 type ReadOptions = MetricOptions & Partial<FamilyOptions>
@@ -135,8 +140,10 @@ export class Registry {
   readonly #registry = new prometheus.Registry()
 
   /** Lists what is registered, without reading any value. */
-  list(): readonly { readonly name: string; readonly type: string }[] {
-    return this.#registry.getMetricsAsArray().map(({ name, type }) => ({ name, type }))
+  list(): readonly MetricDescription[] {
+    // The library's types omit the label names, which every metric has.
+    const metrics = this.#registry.getMetricsAsArray() as unknown as readonly MetricDescription[]
+    return metrics.map(({ name, type, help, labelNames }) => ({ name, type, help, labelNames }))
   }
 
   counter(options: MetricOptions): Counter {
@@ -168,7 +175,7 @@ export class Registry {
   histogramFamily(
     options: FamilyOptions & { readonly bounds: readonly number[] },
   ): Family<Histogram> {
-    const { name, help, bounds } = options
+    const { name, help, labelNames, bounds } = options
     const family = new Family(options, () => new Histogram(bounds))
     const valuesOf = ({ labels, metric }: Series<Histogram>) => {
       const counts = metric.cumulativeCounts()
@@ -191,6 +198,8 @@ export class Registry {
     })
     this.#registry.registerMetric({
       name,
+      help,
+      labelNames,
       type: 'histogram',
       get,
     } as unknown as prometheus.Histogram)
