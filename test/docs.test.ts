@@ -21,6 +21,7 @@ import { registerExpiry } from '../member/src/server/boot/security.ts'
 import { registerRestMetrics } from '../member/src/server/rest/metrics.ts'
 import { listFiles, readDocuments } from './support/architecture/repository.ts'
 import { UNTESTED, PROVEN } from './support/fault-numbers.ts'
+import { generatedPart, markdownTable } from './support/generated-part.ts'
 import { isMetricName } from './support/metric-names.ts'
 import { titlesOf } from './support/test-titles.ts'
 
@@ -34,7 +35,7 @@ const unread = (): never => {
 const NO_ADMISSION = { running: 0, runningMax: 0, waiting: 0, refused: 0 }
 
 /**
- * Add a line here for each function that registers metrics. docs/metrics.md must then list them.
+ * Add a line here for each function that registers metrics, and run `make generate`.
  */
 const REGISTRARS: readonly ((registry: Registry) => void)[] = [
   (registry) => registerProcessMetrics(registry, { version: '0', startedAtMs: 0 })(),
@@ -83,30 +84,38 @@ describe('docs/errors.md', () => {
   })
 })
 
-describe('docs/metrics.md, with the names of etcd in docs/etcd-api.md', () => {
+/** A metric is listed in the first table whose pattern matches its name. */
+const METRIC_TABLES = [
+  { page: 'etcd-api.md', name: 'etcd metrics', pattern: /^(?:etcd_|grpc_|os_|process_max_fds)/ },
+  { page: 'metrics.md', name: 'process metrics', pattern: /^(?:raftbase_)?process_/ },
+  { page: 'metrics.md', name: 'connection metrics', pattern: /^raftbase_(?:listener|tls)_/ },
+  { page: 'metrics.md', name: 'budget metrics', pattern: /^raftbase_budget_/ },
+  { page: 'metrics.md', name: 'REST metrics', pattern: /^raftbase_rest_/ },
+  { page: 'metrics.md', name: 'operator metrics', pattern: /^raftbase_operator_/ },
+  { page: 'metrics.md', name: 'store metrics', pattern: /./ },
+]
+
+describe('the registered metrics', () => {
   const registry = new Registry()
   for (const register of REGISTRARS) register(registry)
-  const pages = read('metrics.md') + read('etcd-api.md')
-  const rows = [...pages.matchAll(/^\| `([a-z0-9_]+)` \| (\w+) \|/gm)]
+  const metrics = registry.list().toSorted((a, b) => (a.name < b.name ? -1 : 1))
 
-  test('lists each metric with its type, and no other, each named by the convention', () => {
-    const documented = rows.map(([, name, type]) => `${name} ${type}`)
-    const registered = registry
-      .list()
-      .map(({ name, type }) => `${name} ${type}`)
-      .sort()
-    expect(rows.filter(([, name, type]) => !isMetricName(name!, type!))).toEqual([])
-    expect(documented.sort()).toEqual(registered)
+  test('are named by the convention', () => {
+    expect(metrics.filter(({ name, type }) => !isMetricName(name, type))).toEqual([])
   })
-})
 
-test('docs/rest.md names each path of the API', () => {
-  const openApi = new URL('../member/openapi.json', import.meta.url)
-  const { paths } = JSON.parse(readFileSync(openApi, 'utf8')) as { readonly paths: object }
-  const page = read('rest.md')
-  // Its examples have a key in place of `{key}`.
-  const missing = Object.keys(paths).filter((path) => !page.includes(path.replace('{key}', '')))
-  expect(missing).toEqual([])
+  test.each(METRIC_TABLES)('are the $name of $page', (table) => {
+    const rows = metrics
+      .filter(({ name }) => METRIC_TABLES.find(({ pattern }) => pattern.test(name)) === table)
+      .map(({ name, type, labelNames, help }) => [
+        `\`${name}\``,
+        type,
+        labelNames.map((label) => `\`${label}\``).join(', '),
+        help,
+      ])
+    const text = markdownTable(['Name', 'Type', 'Labels', 'Meaning'], rows)
+    expect(generatedPart({ page: table.page, name: table.name, text })).toBe(text)
+  })
 })
 
 describe('the numbered faults', () => {

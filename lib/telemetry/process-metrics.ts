@@ -76,7 +76,7 @@ function registerEventLoopDelay(registry: Registry): () => void {
   registry.gaugeFrom(
     {
       name: 'raftbase_process_event_loop_delay_seconds',
-      help: 'Event loop delay since the previous scrape.',
+      help: 'Median, 99th percentile and maximum of the event loop delay since any previous scrape. Sampling can understate a stall by 40 ms. A stall above the election timeout costs a member its leadership.',
       labelNames: ['quantile'],
     },
     () => {

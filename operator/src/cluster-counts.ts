@@ -25,7 +25,7 @@ export class ClusterCounts implements ReconcileObserver {
     registry.counterFrom(
       {
         name: 'raftbase_operator_cluster_leader_changes_total',
-        help: 'Leader changes confirmed by a majority.',
+        help: 'Leader or term changes confirmed by a majority since this operator became active.',
         labelNames: ['namespace', 'name'],
         seriesMax: SERIES_MAX,
       },
@@ -34,7 +34,7 @@ export class ClusterCounts implements ReconcileObserver {
     registry.counterFrom(
       {
         name: 'raftbase_operator_cluster_replacements_total',
-        help: 'Member replacements started, by reason.',
+        help: 'Member replacements started, by reason: AwaitingReplacement, Corrupt, Tombstoned, VolumeLost or NodeGone.',
         labelNames: ['namespace', 'name', 'reason'],
         seriesMax: SERIES_MAX,
       },

@@ -59,7 +59,7 @@ export class OperatorMetrics implements ControllerObserver {
     )
     this.#requests = registry.counterFamily({
       name: 'raftbase_operator_api_requests_total',
-      help: 'Requests to the API server by verb and HTTP status, or by error code if there was no response.',
+      help: 'Requests to the API server by verb and HTTP status, or else timeout, unavailable, aborted or notLeading.',
       labelNames: ['verb', 'code'],
     })
     this.#requestSeconds = registry.histogram({
@@ -69,12 +69,12 @@ export class OperatorMetrics implements ControllerObserver {
     })
     this.#restarts = registry.counterFamily({
       name: 'raftbase_operator_watch_restarts_total',
-      help: 'Watch restarts by kind and reason.',
+      help: 'Watch restarts. The reasons ended and relist are routine; expired, silent, broken and refused are not.',
       labelNames: ['kind', 'reason'],
     })
     this.#missed = registry.counterFamily({
       name: 'raftbase_operator_relist_missed_objects_total',
-      help: 'Changes that a watch missed and a periodic list found.',
+      help: 'Changes that a watch missed and a periodic list found. Anything but 0 is a bug.',
       labelNames: ['kind'],
     })
     this.#registerInformerGauges(registry)
@@ -138,7 +138,7 @@ export class OperatorMetrics implements ControllerObserver {
     registry.gaugeFrom(
       {
         name: 'raftbase_operator_informer_last_event_age_seconds',
-        help: 'Time since the last API server update for a kind; over fifteen minutes indicates a problem.',
+        help: 'Time since the last watch event. Up to eight minutes is normal when idle; over fifteen indicates a stale watch.',
         labelNames: ['kind'],
       },
       samples(({ activeAtMs }) => (nowMs() - activeAtMs) / 1000),
@@ -150,7 +150,7 @@ export class OperatorMetrics implements ControllerObserver {
 function registerWork(registry: Registry) {
   const reconciles = registry.counterFamily({
     name: 'raftbase_operator_reconcile_total',
-    help: 'Reconciles by result.',
+    help: 'Reconciles by result: done, wait (requeued), retry or error.',
     labelNames: ['result'],
   })
   const reconcileSeconds = registry.histogram({
@@ -169,7 +169,7 @@ function registerWork(registry: Registry) {
   })
   const events = registry.counterFamily({
     name: 'raftbase_operator_events_total',
-    help: 'Events by whether they were written or dropped.',
+    help: 'Events that were written, or dropped because of an API error or a full queue.',
     labelNames: ['outcome'],
   })
   // A result that has never occurred is exported as zero.
@@ -180,7 +180,10 @@ function registerWork(registry: Registry) {
 /** Registers the gauges that are computed at scrape time. */
 export function registerOperatorGauges(registry: Registry, sources: GaugeSources): void {
   registry.gaugeFrom(
-    { name: 'raftbase_operator_leader', help: 'Whether this operator is the leader.' },
+    {
+      name: 'raftbase_operator_leader',
+      help: 'Whether this operator is the leader. Thirty seconds without one is an outage.',
+    },
     () => (sources.isLeader() ? 1 : 0),
   )
   registry.gaugeFrom(
@@ -223,7 +226,7 @@ function registerClusterGauges(registry: Registry, sources: GaugeSources): void 
   })
   perCluster(
     'cluster_quorum_margin',
-    'Healthy voters in excess of a quorum; negative if the quorum is lost.',
+    'Healthy voters beyond the quorum. At 0, the next failure stops writes; below 0, they have stopped.',
     {
       read: ({ members, voterCount }) => {
         if (voterCount === undefined || voterCount === 0) return []
@@ -234,13 +237,17 @@ function registerClusterGauges(registry: Registry, sources: GaugeSources): void 
       },
     },
   )
-  perCluster('cluster_condition', 'Always 1; the labels describe a condition and its reason.', {
-    labels: ['type', 'status', 'reason'],
-    read: ({ conditions }) =>
-      conditions.flatMap(({ type, status, reason }) =>
-        EXPORTED_CONDITIONS.has(type) ? [[[type, status, reason], 1] as const] : [],
-      ),
-  })
+  perCluster(
+    'cluster_condition',
+    'Always 1, for the conditions Ready, Progressing, TLSReady, ArchiveHealthy and Degraded.',
+    {
+      labels: ['type', 'status', 'reason'],
+      read: ({ conditions }) =>
+        conditions.flatMap(({ type, status, reason }) =>
+          EXPORTED_CONDITIONS.has(type) ? [[[type, status, reason], 1] as const] : [],
+        ),
+    },
+  )
   perCluster(
     'cluster_operation_seconds',
     'Time spent so far in the current step of an operation.',
@@ -270,10 +277,14 @@ function registerCertificateGauges(perCluster: PerCluster): void {
       read: ({ certificates }) => certificates.map(({ role, notBefore }) => [[role], notBefore]),
     },
   )
-  perCluster('cluster_certificate_expiry_timestamp_seconds', 'Expiry time of a certificate.', {
-    labels: ['role'],
-    read: ({ certificates }) => certificates.map(({ role, notAfter }) => [[role], notAfter]),
-  })
+  perCluster(
+    'cluster_certificate_expiry_timestamp_seconds',
+    'Expiry time of the peer, server, client, operator or authority (CA) certificate. If you provide the certificates, client and authority are absent.',
+    {
+      labels: ['role'],
+      read: ({ certificates }) => certificates.map(({ role, notAfter }) => [[role], notAfter]),
+    },
+  )
 }
 
 function registerArchiveGauges(perCluster: PerCluster): void {
@@ -291,13 +302,13 @@ function registerArchiveGauges(perCluster: PerCluster): void {
   )
   gauge(
     'cluster_archive_lag_seconds',
-    'How far the archive was behind.',
+    'How far the archive was behind at its last report.',
     (one) => one['lagSeconds'],
   )
   gauge('cluster_archive_size_bytes', 'The size of the timeline.', ({ sizeBytes }) => sizeBytes)
   gauge(
     'cluster_archive_last_gap_timestamp_seconds',
-    'When a gap was last found or grew.',
+    'When a gap was last found or grew, if there is one.',
     ({ lastGap, gapFoundAt }) => {
       const end = edgeOf(lastGap, 'to')
       return end === undefined ? undefined : Math.max(end, secondsOf(gapFoundAt) ?? end)

@@ -51,7 +51,7 @@ function registerBackups(gauge: Gauge): void {
   gauge(
     {
       name: 'raftbase_operator_cluster_backup_health_info',
-      help: 'Always 1; the labels give the backup health of a cluster and its reason.',
+      help: 'Always 1; the labels give the condition BackupHealthy of a cluster with backups or schedules.',
       labels: ['status', 'reason'],
     },
     ({ finding }) => [[[finding.status, finding.reason], 1]],
@@ -59,7 +59,7 @@ function registerBackups(gauge: Gauge): void {
   gauge(
     {
       name: 'raftbase_operator_cluster_backup_records',
-      help: 'RaftBackups by phase.',
+      help: 'RaftBackups by phase. A growing Discarding count means that files cannot be deleted.',
       labels: ['phase'],
     },
     ({ backups }) =>
@@ -101,7 +101,7 @@ function registerSchedules(gauge: Gauge): void {
   gauge(
     {
       name: 'raftbase_operator_cluster_next_backup_timestamp_seconds',
-      help: 'When a schedule runs next.',
+      help: 'When a schedule runs next, unless it is paused or its cluster hibernates.',
       labels: ['schedule'],
     },
     ({ schedules }) =>

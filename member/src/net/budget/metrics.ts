@@ -12,7 +12,7 @@ export function registerBudgetMetrics(registry: Registry, budget: ByteBudget): v
   gauge('call', 'Memory of open HTTP/2 calls.', () => budget.callBytes)
   gauge('request', 'Memory of unanswered requests.', () => budget.requestBytes)
   gauge('watcher', 'Memory of watchers.', () => budget.watcherBytes)
-  gauge('answer', 'Memory of responses that clients have not read yet.', () => {
+  gauge('answer', 'Memory of unread responses, and memory reserved for pending ones.', () => {
     budget.measure()
     return budget.responseBytes
   })

@@ -41,7 +41,7 @@ export class ConnectionLimit {
     )
     this.#refused = registry.counterFamily({
       name: 'raftbase_listener_refused_connections_total',
-      help: 'Connections closed at once because a limit was reached.',
+      help: 'Connections rejected at a limit, by the setting of their port, such as client-url.',
       labelNames: ['listener'],
     })
     registry.gaugeFrom(

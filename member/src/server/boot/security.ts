@@ -98,7 +98,7 @@ export function registerExpiry(
   registry.gaugeFrom(
     {
       name: 'raftbase_tls_certificate_expiry_seconds',
-      help: 'Expiry time of the current certificate, in seconds since the Unix epoch.',
+      help: 'Expiry time of the client or peer certificate, in seconds since the Unix epoch.',
       labelNames: ['use'],
     },
     () =>

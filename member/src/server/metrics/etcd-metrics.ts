@@ -113,12 +113,12 @@ export class EtcdMetrics {
     })
     this.#sentBytes = registry.counterFamily({
       name: 'etcd_network_peer_sent_bytes_total',
-      help: 'Bytes written to a peer.',
+      help: 'Bytes written to a peer, excluding snapshots.',
       labelNames: ['To'],
     })
     this.#receivedBytes = registry.counterFamily({
       name: 'etcd_network_peer_received_bytes_total',
-      help: 'Bytes read from a peer.',
+      help: 'Bytes read from a peer, excluding snapshots.',
       labelNames: ['From'],
     })
     this.#sendFailures = registry.counterFamily({
@@ -128,7 +128,7 @@ export class EtcdMetrics {
     })
     this.#roundTrips = registry.histogramFamily({
       name: 'etcd_network_peer_round_trip_time_seconds',
-      help: 'Round-trip time to a peer.',
+      help: 'Round-trip time of a ping, including queueing.',
       labelNames: ['To'],
       bounds: ROUND_TRIP_BOUNDS,
     })
@@ -209,7 +209,10 @@ export class EtcdMetrics {
       () => member.serving?.watching.counts.events ?? 0,
     )
     this.#registry.gaugeFrom(
-      { name: 'etcd_debugging_mvcc_slow_watcher_total', help: 'Watchers that are behind.' },
+      {
+        name: 'etcd_debugging_mvcc_slow_watcher_total',
+        help: 'Watchers that read history or wait for their client.',
+      },
       () => member.serving?.watching.counts.slow ?? 0,
     )
     this.#registry.gaugeFrom(

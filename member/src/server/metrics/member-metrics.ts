@@ -194,7 +194,7 @@ export class NodeMetrics implements NodeObserver {
     )
     known(
       'raftbase_node_disk_free_bytes',
-      'Free space on the file system that holds the data.',
+      'Free space on the data volume, at most 15 s old.',
       (s) => s.disk?.freeBytes,
     )
     known(
@@ -226,7 +226,11 @@ export class NodeMetrics implements NodeObserver {
       'limitBytes',
     )
     this.#registry.counterFrom(
-      { name: 'raftbase_mvcc_evicted_keys_total', help: 'Disposable keys evicted.', labelNames },
+      {
+        name: 'raftbase_mvcc_evicted_keys_total',
+        help: 'Keys evicted since this member last loaded a snapshot.',
+        labelNames,
+      },
       samplesOf('evictedCount'),
     )
   }
@@ -257,7 +261,7 @@ export class NodeMetrics implements NodeObserver {
     registry.counterFrom(
       {
         name: 'raftbase_admission_refused_requests_total',
-        help: 'Requests rejected because the queue was full or they waited too long.',
+        help: 'Requests rejected because the queue was full or they waited too long. An increase means that load exceeds capacity.',
       },
       () => admission.refused,
     )

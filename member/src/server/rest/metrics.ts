@@ -48,7 +48,7 @@ interface FinishedRequest {
 export function registerRestMetrics(registry: Registry, gauges: RestGauges): RestMetrics {
   const requests = registry.counterFamily({
     name: 'raftbase_rest_requests_total',
-    help: 'REST API requests by result.',
+    help: 'REST API requests by path template (or other) and result: 2xx to 5xx, or aborted if the client disconnected.',
     labelNames: ['route', 'method', 'result'],
     seriesMax: SERIES_MAX,
   })

@@ -1,5 +1,14 @@
 // The bytes of a log page, as `GET /v1/log` sends them (docs/rest.md#read-the-log). Entries have the
 // encoding of the WAL, so a member passes them on without decoding them.
+//
+// Numbers are varints, and strings and entries are length-prefixed. The fields are, in order:
+//
+//    format    1
+//    flags     1: the entry following `after` is unavailable; 2: the previous checksum is known
+//    head      cluster ID and lineage as strings; applied index, revision, cluster time in ms
+//    previous  CRC-32 of the content of the entry at `after`, seeded with its term; otherwise 0
+//    entries   `Entry` messages of member/proto/raft.proto
+//    checksum  CRC-32 of all preceding bytes, as a little-endian u32
 
 import { Buffer } from 'node:buffer'
 import { crc32 } from 'node:zlib'
