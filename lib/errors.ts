@@ -65,7 +65,19 @@ interface ErrorOptionsWithDetails {
   readonly cause?: unknown
 }
 
-/** An operational error. Branch on `code`; `details` holds the values involved. */
+/**
+ * An operational error. Branch on `code`; `details` holds the values involved. After
+ * OUTCOME_UNKNOWN or INTERNAL, a write may have been applied. After any other code it was not.
+ * @example
+ * import { RaftbaseError } from 'raftbase'
+ *
+ * try {
+ *   await cluster.kv.put('users/ada', 'Ada', { ifRevision: 0 })
+ * } catch (error) {
+ *   if (!(error instanceof RaftbaseError) || error.code !== 'CONDITION_FAILED') throw error
+ *   console.log('the name is taken')
+ * }
+ */
 export class RaftbaseError extends Error {
   readonly code: ErrorCode
   readonly details: Readonly<Record<string, unknown>>

@@ -4,8 +4,12 @@
 import type { Status } from '../net/grpc/status.ts'
 
 export interface CallOptions {
-  /** The default is 10,000. A write that times out may reject with OUTCOME_UNKNOWN. */
+  /**
+   * The call waits this long for a majority. The default is 10,000, and a client waits half a
+   * second longer for a silent member. A write that times out may reject with OUTCOME_UNKNOWN.
+   */
   readonly timeoutMs?: number | undefined
+  /** Makes the call reject with the signal's reason. A write may still be applied. */
   readonly signal?: AbortSignal | undefined
 }
 

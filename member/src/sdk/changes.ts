@@ -38,7 +38,10 @@ export interface WatchOptions {
   readonly key?: Key | undefined
   /** Watches all keys with this prefix. Without `key` or `prefix`, all keys are watched. */
   readonly prefix?: Key | undefined
-  /** Starts after this revision. By default, the watch starts with the next change. */
+  /**
+   * Starts after this revision, even if the current values already include later changes. By
+   * default, the watch starts with the next change.
+   */
   readonly since?: number | undefined
   /** Yields the current value of each key as a put before any change. */
   readonly currentValuesFirst?: boolean | undefined
@@ -46,10 +49,12 @@ export interface WatchOptions {
   readonly isComplete?: boolean | undefined
   /**
    * Sets the reaction to changes that were compacted before they arrived. The default is to throw
-   * REVISION_COMPACTED. With 'reload', which requires `currentValuesFirst`, it yields a put for each
-   * key that has changed and a delete for each that has vanished, and then continues.
+   * REVISION_COMPACTED. With 'reload', which requires `currentValuesFirst`, it yields a put for
+   * each key that has changed and a delete for each that has vanished, and then continues. 'reload'
+   * cannot be combined with `since`, and keeps the names of the keys in memory.
    */
   readonly missed?: 'throw' | 'reload' | undefined
+  /** Ends the watch, which then throws the signal's reason. */
   readonly signal?: AbortSignal | undefined
 }
 

@@ -60,7 +60,9 @@ import { TOPIC } from './topics/layout.ts'
 import { Publisher } from './topics/publisher.ts'
 import { subscribe, type Subscription, type TopicOptions } from './topics/subscription.ts'
 
+/** The calls that every member and client has. After `close`, they reject with SHUTTING_DOWN. */
 export class Cluster {
+  /** Reads and writes keys. */
   readonly kv: Keys
   /** @internal */
   protected readonly locks: LockManager
@@ -96,7 +98,13 @@ export class Cluster {
 
   /**
    * Yields each change after this call, once and in order. Throws REVISION_COMPACTED if the
-   * required history is gone, or the signal's reason if it aborts. It ends at `close`.
+   * required history is gone, or the signal's reason if it aborts. It ends at `close`. A watch
+   * buffers about 1,000 changes or 4 MiB, and over the network 4 MiB more, and then pauses until
+   * you read.
+   * @example
+   * for await (const change of cluster.watch({ prefix: 'config/', signal })) {
+   *   console.log(change.key, change.type === 'put' ? change.entry.value : 'was deleted')
+   * }
    */
   watch(options: WatchOptions = {}): AsyncGenerator<Change, void, void> {
     checkWatchOptions(options)
@@ -106,14 +114,21 @@ export class Cluster {
   /**
    * Loads the keys with a prefix into this program's memory, and keeps them up to date. While the
    * mirror is current, it shows every write that this program has awaited.
+   * @example
+   * using flags = await cluster.mirror({ prefix: 'flags/' })
+   * const isEnabled = flags.get('flags/search').value === 'on'
    */
   mirror(options: MirrorOptions): Promise<Mirror> {
     return quietAtClose(this.#rpc, () => this.#mirrors.open(options))
   }
 
   /**
-   * Sends a message to the current subscribers of a topic. Strings and bytes are sent unchanged, and
-   * other values as JSON. Calls for one topic keep their order, even if they are not awaited.
+   * Sends a message to the current subscribers of a topic. Strings and bytes are sent unchanged,
+   * and other values as JSON. Calls for one topic keep their order, even if they are not awaited. A
+   * message has the limits of a value. Rejects with OVERLOADED while 64 MiB wait to be written.
+   * After OUTCOME_UNKNOWN, all subscribers get the message or none does.
+   * @example
+   * await cluster.publish('chat/lobby', { from: 'ada', text: 'hello' })
    */
   publish(topic: string, message: Value, options: CallOptions = {}): Promise<Written> {
     return quietAtClose(this.#rpc, async () => {
@@ -125,7 +140,12 @@ export class Cluster {
 
   /**
    * Yields each message that is published after this call, once and in the same order as for every
-   * other subscriber. Throws REVISION_COMPACTED if the reader falls too far behind.
+   * other subscriber. Topic names match exactly. A slow reader buffers about 1,000 writes or 4 MiB,
+   * and then continues from the store's history. Throws REVISION_COMPACTED if that is gone.
+   * @example
+   * for await (const message of cluster.subscribe('chat/lobby', { signal })) {
+   *   console.log(message.value)
+   * }
    */
   subscribe(topic: string, options: TopicOptions = {}): Subscription {
     checkArgument('subscribe', 'topic', topic, TOPIC)
@@ -136,6 +156,16 @@ export class Cluster {
   /**
    * Runs `work` once this program wins the election `name`, and resolves with its result. If the
    * leadership is lost, the work's signal aborts, and the program campaigns again after it returns.
+   * The call has no timeout, and rejects with SHUTTING_DOWN at `close`.
+   * @example
+   * await cluster.lead('mailer', async ({ signal, kv }) => {
+   *   const outbox = cluster.watch({ prefix: 'outbox/', currentValuesFirst: true, signal })
+   *   for await (const change of outbox) {
+   *     if (change.type !== 'put') continue
+   *     console.log('sending', change.entry.value)
+   *     await kv.delete(change.key)
+   *   }
+   * })
    */
   lead<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
     return quietAtClose(this.#rpc, () => this.#lead(name, work, options))
@@ -161,7 +191,11 @@ export class Cluster {
 
   /**
    * Acquires the lock and runs `work` once. Rejects with LOCK_LOST if the lock may have been lost
-   * meanwhile. To guard against that, write through the work's `kv` or use its fencing token.
+   * meanwhile. To guard against that, write through the work's `kv` or use its fencing token. Locks
+   * are not reentrant: work that awaits its own lock causes the warning RAFTBASE_NESTED_LOCK after
+   * a second.
+   * @example
+   * await cluster.lock('invoice/17', ({ kv }) => kv.put('invoices/17', 'paid'), { timeoutMs: 5000 })
    */
   lock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<T> {
     return quietAtClose(this.#rpc, async () => {
@@ -174,6 +208,9 @@ export class Cluster {
    * Acts as `lock` if the lock is free, and otherwise resolves with `acquired: false` without
    * running `work`. `timeoutMs` limits the wait for the cluster's response, and is 10,000 by
    * default.
+   * @example
+   * const { acquired } = await cluster.tryLock('cleanup', ({ kv }) => kv.delete({ prefix: 'tmp/' }))
+   * if (!acquired) console.log('another instance is cleaning up')
    */
   tryLock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<TryLockResult<T>> {
     return quietAtClose(this.#rpc, async () => {
@@ -193,6 +230,10 @@ export class Cluster {
   /**
    * Acts as `lock`, but up to `permits` calls run their work at once, in order of arrival. Every
    * program should pass the same number. Each holder has its own token.
+   * @example
+   * await cluster.semaphore('exports', 3, async ({ signal }) => {
+   *   await fetch('https://example.com/export', { method: 'POST', signal })
+   * })
    */
   semaphore<T>(
     name: string,
@@ -210,7 +251,13 @@ export class Cluster {
 
   /**
    * Runs `work` on a cron schedule, in one of the programs that use this name. Resolves after the
-   * signal aborts or `close` is called, once running work has finished.
+   * signal aborts or `close` is called, once running work has finished. `cron` has five fields, or
+   * six with seconds first, or is `@hourly`, `@daily`, `@weekly`, `@monthly` or `@yearly`.
+   * @example
+   * await cluster.schedule('cleanup', '30 2 * * *', ({ kv }) => kv.delete({ prefix: 'drafts/' }), {
+   *   timeZone: 'Europe/Berlin',
+   *   onError: (error) => console.error(error),
+   * })
    */
   schedule(
     name: string,
@@ -223,7 +270,11 @@ export class Cluster {
     })
   }
 
-  /** Lists the running programs that have registered, oldest first. */
+  /**
+   * Lists the running programs that have registered, oldest first.
+   * @example
+   * for (const { name, address } of await cluster.instances()) console.log(name, address)
+   */
   async instances(options: CallOptions = {}): Promise<Instance[]> {
     checkOptions('instances', options, CALL_VALIDATORS)
     return listInstances(this.#rpc, this.registration, options)
@@ -231,7 +282,9 @@ export class Cluster {
 
   /**
    * Yields the list of instances at once, and again whenever it has changed. Throws the signal's
-   * reason if it aborts.
+   * reason if it aborts. A slow reader skips to the newest list.
+   * @example
+   * for await (const instances of cluster.watchInstances({ signal })) console.log(instances.length)
    */
   watchInstances(
     options: { readonly signal?: AbortSignal | undefined } = {},
@@ -242,7 +295,9 @@ export class Cluster {
 
   /**
    * Adds this program to the instances until it closes. If it is registered already, the given
-   * fields are replaced, and the others stay.
+   * fields are replaced, and the others stay. Rejects if the cluster refuses the record.
+   * @example
+   * await cluster.register({ address: 'http://10.0.0.7:3000', data: { zone: 'a' } })
    */
   register(options: InstanceOptions & CallOptions = {}): Promise<Instance> {
     return quietAtClose(this.#rpc, async () => {
@@ -256,7 +311,15 @@ export class Cluster {
 
   /**
    * Divides `count` partitions evenly among the programs that use this name, and runs `work` for
-   * each one that this program gets. Registers the program, and resolves once it takes part.
+   * each one that this program gets. Registers the program, and resolves once it takes part. It
+   * waits while there is no majority. `count` is at most 16,384, and that of the oldest instance is
+   * in force.
+   * @example
+   * const carts = await cluster.partitions('carts', 64, async ({ partition, signal }) => {
+   *   for await (const change of cluster.watch({ prefix: `orders/${partition}/`, signal })) {
+   *     console.log(change.key)
+   *   }
+   * })
    */
   partitions(
     name: string,
@@ -267,7 +330,20 @@ export class Cluster {
     return quietAtClose(this.#rpc, () => this.#partitionSets.join({ name, count, work, options }))
   }
 
-  /** Opens a replicated state machine that the application defines. The options apply to loading it. */
+  /**
+   * Opens a replicated state machine that the application defines. The options apply to loading it.
+   * @example
+   * const stock = await cluster.machine({
+   *   name: 'stock',
+   *   version: 1,
+   *   initial: () => ({ left: 100 }),
+   *   apply(state, { count }: { count: number }) {
+   *     if (state.left < count) throw new Error('sold out')
+   *     state.left -= count
+   *     return state.left
+   *   },
+   * })
+   */
   async machine<State, Command, Result>(
     definition: MachineDefinition<State, Command, Result>,
     options: MachineReadOptions = {},
@@ -277,13 +353,22 @@ export class Cluster {
     return Machine.open(this.#rpc, this.kv, definition, host, options)
   }
 
-  /** Lists the members, including every change that was acknowledged before the call. */
+  /**
+   * Lists the members, including every change that was acknowledged before the call.
+   * @example
+   * for (const { name, clientUrls } of await cluster.members()) console.log(name, clientUrls)
+   */
   async members(options: CallOptions = {}): Promise<ClusterMember[]> {
     checkOptions('members', options, CALL_VALIDATORS)
     return listMembers(this.#rpc, options)
   }
 
-  /** Removes a member by name or id. Rejects with MEMBERSHIP_UNSAFE if no majority would remain. */
+  /**
+   * Removes a member by name or id. Rejects with MEMBERSHIP_UNSAFE if no majority would remain.
+   * Removal is permanent, and by id it is idempotent. An unknown name rejects with NOT_FOUND.
+   * @example
+   * await cluster.removeMember('n4')
+   */
   async removeMember(member: string, options: CallOptions = {}): Promise<void> {
     checkArgument('removeMember', 'member', member, MEMBER)
     checkOptions('removeMember', options, CALL_VALIDATORS)
@@ -291,7 +376,12 @@ export class Cluster {
     await this.remove(idToRemove(await this.members(timeout.call), member), timeout)
   }
 
-  /** Makes this voter the Raft leader, or by default any other voter. Returns the new leader. */
+  /**
+   * Makes this voter the Raft leader, or by default any other voter. Returns the new leader. The
+   * current leader's advertised client URL must be reachable.
+   * @example
+   * const leader = await cluster.transferLeadership('n2')
+   */
   async transferLeadership(member?: string, options: CallOptions = {}): Promise<ClusterMember> {
     if (member !== undefined) checkArgument('transferLeadership', 'member', member, MEMBER)
     checkOptions('transferLeadership', options, CALL_VALIDATORS)

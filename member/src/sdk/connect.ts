@@ -22,7 +22,10 @@ import { warner } from './warnings.ts'
 const GIVEN_LENGTH_MAX = 200
 
 export interface ConnectOptions extends LoginOptions {
-  /** Client URLs of some or all members. */
+  /**
+   * Client URLs of some or all members. A host name with several addresses may stand for all of
+   * them.
+   */
   readonly endpoints: string | readonly string[]
   /** The TLS settings for https endpoints. */
   readonly tls?: ClientTls | undefined
@@ -39,6 +42,7 @@ export interface JoinOptions extends Omit<ConnectOptions, 'instance'> {
   readonly timeoutMs?: number | undefined
 }
 
+/** A client, as `connect` returns it. */
 export class ConnectedCluster extends Cluster {
   readonly #rpc: RpcClient
 
@@ -49,7 +53,11 @@ export class ConnectedCluster extends Cluster {
     rpc.warn = warner(undefined)
   }
 
-  /** Releases this client's locks and leaderships, then closes its connection. Never rejects. */
+  /**
+   * Releases this client's locks and leaderships, then closes its connection. Never rejects.
+   * @example
+   * await cluster.close()
+   */
   async close(): Promise<void> {
     const released = Promise.all([this.locks.close(), this.registration.close()])
     // A client that holds nothing is closed before this call returns.
@@ -79,6 +87,10 @@ export const CONNECT_VALIDATORS: Validators<Omit<ConnectOptions, 'instance'>> = 
 /**
  * Creates a client, which connects on its first request. Throws INVALID_ARGUMENT if an endpoint or
  * `tls` is invalid, and CONFIG_INVALID if a setting of discovery is.
+ * @example
+ * import { connect } from 'raftbase'
+ *
+ * await using cluster = connect({ endpoints: ['http://10.0.0.1:2379', 'http://10.0.0.2:2379'] })
  */
 export function connect(options: ConnectOptions | DiscoveredOptions = {}): ConnectedCluster {
   const hasEndpoints = (options as Partial<ConnectOptions> | null)?.endpoints !== undefined

@@ -17,7 +17,11 @@ export type Json =
 
 export type Key = string | Uint8Array
 
-/** Strings and bytes are stored unchanged. Other values are stored as JSON. */
+/**
+ * Strings and bytes are stored unchanged. Other values are stored as JSON. If JSON would lose a
+ * part, such as a Map, Set, Error, function or NaN, the write rejects with INVALID_ARGUMENT, and
+ * `details.path` names that part. A request is limited to `maxRequestBytes`, 1.5 MiB by default.
+ */
 export type Value = string | Uint8Array | number | boolean | null | object
 
 /** Returns a copy. Throws INVALID_ARGUMENT for an invalid key, and names `field` in the error. */
@@ -72,7 +76,13 @@ export class Entry {
     return this.#kv.value
   }
 
-  /** Parses the value as JSON. Throws SyntaxError if it is not valid JSON. */
+  /**
+   * Parses the value as JSON. Throws SyntaxError if it is not valid JSON. A missing key has no such
+   * method, so check `value` first.
+   * @example
+   * const entry = await cluster.kv.get('users/ada')
+   * const user = entry.value === undefined ? undefined : entry.json()
+   */
   json(): unknown {
     return JSON.parse(this.value)
   }

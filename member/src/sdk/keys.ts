@@ -75,6 +75,7 @@ export interface ReadOptions extends CallOptions {
 export interface ListOptions extends ReadOptions {
   /** Lists only keys with this prefix. By default, all keys are listed. */
   readonly prefix?: Key | undefined
+  /** Lists at most this many keys. There is no limit by default. */
   readonly limit?: number | undefined
   /** Continues a list after this key, which need not exist. */
   readonly after?: Key | undefined
@@ -98,11 +99,16 @@ export interface WriteOptions extends CallOptions {
 /**
  * The class of a key that the cluster may evict. Each class has its own share of the space that
  * durable keys leave in the quota, and loses its least recently written keys when it exceeds that.
+ * The share is 1/4 for `cache`, and 1/16 for each of the others. A single write that is larger
+ * rejects with NO_SPACE.
  */
 export type DisposableClass = 'cache' | 'counter' | 'message'
 
 export interface PutOptions extends WriteOptions {
-  /** The key expires after this time, unless it is overwritten first. */
+  /**
+   * The key expires after this whole number of seconds, unless it is overwritten first. While the
+   * cluster has a leader, the key is deleted within a second of its deadline.
+   */
   readonly ttlSeconds?: number | undefined
   /** Keeps the key's deadline or lease. The write rejects with NOT_FOUND if the key is missing. */
   readonly keepTtl?: boolean | undefined
@@ -175,6 +181,7 @@ export interface Deleted extends Written {
   readonly count: number
 }
 
+/** The key-value store, which is `cluster.kv`. */
 export class Keys {
   readonly #rpc: RpcClient
   readonly #ownership: LockOwnership | undefined
@@ -188,7 +195,12 @@ export class Keys {
     this.#expiring = new ExpiringKeys(rpc, ownership)
   }
 
-  /** Reads a key. By default the read is linearizable: it sees every acknowledged write. */
+  /**
+   * Reads a key. By default the read is linearizable: it sees every acknowledged write. `value` is
+   * undefined if the key does not exist.
+   * @example
+   * const { value, revision } = await cluster.kv.get('config/limit')
+   */
   async get(key: Key, options: ReadOptions = {}): Promise<Entry | Missing> {
     checkOptions('kv.get', options, READ_VALIDATORS)
     const request = newRangeRequest({ key: keyBytes(key), ...readFields(options) })
@@ -196,7 +208,13 @@ export class Keys {
     return kvs[0] === undefined ? MISSING : new Entry(kvs[0])
   }
 
-  /** Yields entries in key order, all from the same revision. */
+  /**
+   * Yields entries in key order, all from the same revision.
+   * @example
+   * for await (const { key, value } of cluster.kv.list({ prefix: 'users/', limit: 20 })) {
+   *   console.log(key, value)
+   * }
+   */
   list(options: ListOptions = {}): AsyncGenerator<Entry, void, void> {
     checkOptions('kv.list', options, LIST_VALIDATORS)
     return this.#list(options)
@@ -230,7 +248,12 @@ export class Keys {
     )
   }
 
-  /** Writes a key. Strings and bytes are stored unchanged, and other values as JSON. */
+  /**
+   * Writes a key. Strings and bytes are stored unchanged, and other values as JSON. Without
+   * `ttlSeconds` or `keepTtl`, the write clears the key's deadline.
+   * @example
+   * await cluster.kv.put('sessions/42', { user: 'ada' }, { ttlSeconds: 1800 })
+   */
   put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
     return quietAtClose(this.#rpc, async () => {
       checkOptions('kv.put', options, PUT_VALIDATORS)
@@ -253,7 +276,11 @@ export class Keys {
     })
   }
 
-  /** Returns when a key expires, or undefined if it does not exist or has no time to live. */
+  /**
+   * Returns when a key expires, or undefined if it does not exist or has no time to live.
+   * @example
+   * const remainingMs = (await cluster.kv.expiry('sessions/42'))?.remainingMs
+   */
   async expiry(key: Key, options: CallOptions = {}): Promise<Expiry | undefined> {
     checkOptions('kv.expiry', options, CALL_VALIDATORS)
     return this.#expiring.expiry(keyBytes(key), options)
@@ -261,7 +288,9 @@ export class Keys {
 
   /**
    * Gives a key a new time to live, and leaves its value and revision as they are. Resolves with
-   * undefined if the key does not exist or has expired.
+   * undefined if the key does not exist or has expired. Watches see no change.
+   * @example
+   * const isActive = (await cluster.kv.touch('sessions/42', { ttlSeconds: 1800 })) !== undefined
    */
   touch(key: Key, options: TouchOptions): Promise<Expiry | undefined> {
     return quietAtClose(this.#rpc, async () => {
@@ -274,6 +303,9 @@ export class Keys {
   /**
    * Adds to a counter atomically. A counter that does not exist or has expired starts at 0. Rejects
    * with INVALID_ARGUMENT if the key's value or the sum is not a safe integer.
+   * @example
+   * const { value, expiry } = await cluster.kv.increment('requests/ada', { ttlSeconds: 60 })
+   * if (value > 100) console.log(`try again in ${expiry?.remainingMs} ms`)
    */
   increment(key: Key, options: IncrementOptions = {}): Promise<Incremented> {
     return quietAtClose(this.#rpc, async () => {
@@ -283,7 +315,12 @@ export class Keys {
     })
   }
 
-  /** Deletes one key, or all keys with a prefix. */
+  /**
+   * Deletes one key, or all keys with a prefix.
+   * @example
+   * await cluster.kv.delete('users/ada')
+   * const { count } = await cluster.kv.delete({ prefix: 'drafts/' })
+   */
   delete(key: Key | { readonly prefix: Key }, options: WriteOptions = {}): Promise<Deleted> {
     return quietAtClose(this.#rpc, async () => {
       checkOptions('kv.delete', options, WRITE_VALIDATORS)
@@ -309,8 +346,13 @@ export class Keys {
   }
 
   /**
-   * Applies all of the writes or none, in one request. Rejects with CONDITION_FAILED if a key is not
-   * at its `ifRevision`. Unlike `transaction`, it reads nothing and does not run again.
+   * Applies all of the writes or none, in one request. Rejects with CONDITION_FAILED if a key is
+   * not at its `ifRevision`. Unlike `transaction`, it reads nothing and does not run again.
+   * @example
+   * await cluster.kv.write([
+   *   { type: 'put', key: 'users/ada', value: 'Ada', ifRevision: 0 },
+   *   { type: 'delete', key: 'invitations/ada' },
+   * ])
    */
   write(writes: readonly KeyWrite[], options: CallOptions = {}): Promise<Written> {
     return quietAtClose(this.#rpc, async () => {
@@ -324,6 +366,8 @@ export class Keys {
   /**
    * Lets the cluster drop old revisions of the keys below `machine/NAME/`, and keep those of other
    * keys. Rejects with LEVEL_UNSUPPORTED on etcd and below feature level 2.
+   * @example
+   * await cluster.kv.trimHistory('ledger')
    */
   async trimHistory(name: string, options: CallOptions = {}): Promise<void> {
     checkArgument('kv.trimHistory', 'name', name, NAME)
@@ -333,8 +377,16 @@ export class Keys {
 
   /**
    * Commits the reads and writes of `work` atomically, and resolves with its result. If a key that
-   * it read changes before the commit, `work` runs again, so it must have no side effects. If
-   * conflicts outlast the timeout, it rejects with CONDITION_FAILED.
+   * it read changes before the commit, `work` runs again, so it must have no side effects. It can
+   * read 128 keys (127 under a lock) and write 128. Rejects with CONDITION_FAILED and the reason
+   * `conflicts` once it has waited `timeoutMs` for its turn, or has tried for that long and at
+   * least 100 times.
+   * @example
+   * await cluster.kv.transaction(async (transaction) => {
+   *   const left = Number((await transaction.get('stock/17')).value ?? 0)
+   *   if (left === 0) throw new Error('sold out')
+   *   transaction.put('stock/17', left - 1)
+   * })
    */
   transaction<T>(
     work: (transaction: Transaction) => Promise<T> | T,

@@ -27,7 +27,10 @@ const NESTED_WARNING_MS = 1000
 export interface TenureOptions {
   /** Cancels the wait. If the work is already running, its signal aborts. */
   readonly signal?: AbortSignal | undefined
-  /** The time after which a crashed holder's lock expires: at least 2, and 10 by default. */
+  /**
+   * The time after which a crashed holder's lock expires: at least 2, and 10 by default. Work that
+   * blocks the event loop for two thirds of it can lose its lock.
+   */
   readonly ttlSeconds?: number | undefined
   /** A label that identifies this program. It is stored as the value of its lock key. */
   readonly holder?: string | undefined
@@ -46,7 +49,11 @@ export const HOLD_VALIDATORS: Validators<TenureOptions> = {
 }
 
 export interface LockOptions extends TenureOptions {
-  /** The call rejects with TIMEOUT if it has no lock after this time. The work is not limited. */
+  /**
+   * The call rejects with TIMEOUT if it has no lock after this time. The work is not limited. By
+   * default, only `tryLock` has a timeout. The error's `details.reason` is `held`, `nested`,
+   * `unavailable` (no majority responded) or `leaving`.
+   */
   readonly timeoutMs?: number | undefined
 }
 

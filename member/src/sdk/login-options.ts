@@ -4,7 +4,10 @@ import type { Account } from '../client/login.ts'
 import { checkArgument, type Validator, type Validators, NAME } from './options.ts'
 
 export interface LoginOptions {
-  /** The user to log in as when authentication is enabled. */
+  /**
+   * The user to log in as when authentication is enabled. Without one, a client authenticates with
+   * its certificate. A call that the user's roles do not allow rejects with PERMISSION_DENIED.
+   */
   readonly user?: string | undefined
   /** The password of `user`. */
   readonly password?: string | undefined

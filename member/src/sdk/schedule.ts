@@ -44,8 +44,9 @@ export interface ScheduleOptions extends TenureOptions {
   /** An interrupted tick is not started again (the default), or is retried by the next leader. */
   readonly interrupted?: 'skip' | 'retry' | undefined
   /**
-   * Receives the errors of the work, which otherwise end the schedule in this program. It is also
-   * called without a tick when a full store or a wrong clock holds the schedule up.
+   * Receives the errors of the work, which otherwise end the schedule in this program. The tick is
+   * not retried. Without a tick, it receives NO_SPACE while a full store is retried every 5
+   * seconds, and NOT_READY if the last recorded tick is more than a minute in the future.
    */
   readonly onError?: ((error: unknown, tick: Tick | undefined) => void) | undefined
 }

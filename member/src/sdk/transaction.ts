@@ -27,6 +27,7 @@ export type Read = (
   revision: number | undefined,
 ) => Promise<{ readonly entry: Entry | Missing; readonly revision: number }>
 
+/** The argument of the work of `kv.transaction`. */
 export class Transaction {
   readonly #read: Read
   readonly #compares = new Map<string, Compare>()
@@ -41,7 +42,11 @@ export class Transaction {
     this.#read = read
   }
 
-  /** Reads a key. The result does not include this transaction's own writes. */
+  /**
+   * Reads a key. The result does not include this transaction's own writes.
+   * @example
+   * const { value } = await transaction.get('stock/17')
+   */
   async get(key: Key, options?: never): Promise<Entry | Missing> {
     this.#mustBeOpen()
     checkArgument('transaction.get', 'options', options, NO_OPTIONS)
@@ -57,6 +62,8 @@ export class Transaction {
   /**
    * With `ttlSeconds`, the key expires that long after the commit. With `keepTtl`, it keeps its
    * stored deadline or lease, and the transaction rejects with NOT_FOUND if the key is missing.
+   * @example
+   * transaction.put('reservations/17', 'ada', { ttlSeconds: 600 })
    */
   put(
     key: Key,
@@ -79,6 +86,11 @@ export class Transaction {
     this.#writes.set(nameOf(put.key), { request: { type: 'requestPut', value: put } })
   }
 
+  /**
+   * Deletes a key at the commit.
+   * @example
+   * transaction.delete('reservations/17')
+   */
   delete(key: Key, options?: never): void {
     this.#mustBeOpen()
     checkArgument('transaction.delete', 'options', options, NO_OPTIONS)

@@ -48,7 +48,17 @@ const VERSIONS_MAX = 100
 
 /**
  * Runs the machine on a simulated cluster with faults, and rejects with the violation and the seed.
- * It runs every version of the rules, or the first and the newest 99 if there are over 100.
+ * It runs every version of the rules, or the first and the newest 99 if there are over 100. It
+ * proposes at least 20 commands under each.
+ * @example
+ * import assert from 'node:assert'
+ * import { simulateMachine } from 'raftbase/simulator'
+ *
+ * await simulateMachine(STOCK, {
+ *   seed: 1,
+ *   command: (draw) => ({ count: draw(5) }),
+ *   check: ({ left }) => assert(left >= 0),
+ * })
  */
 export async function simulateMachine<State, Command, Result>(
   definition: MachineDefinition<State, Command, Result>,

@@ -24,13 +24,25 @@ export interface AdapterLogger {
 export type ClusterSource = Cluster | PromiseLike<Cluster>
 
 export interface AdapterOptions {
-  /** Every key of the adapter begins with this text. */
+  /**
+   * Every key of the adapter begins with this text. The default is `session/`, `rate-limit/` or
+   * `cache/`.
+   */
   readonly prefix?: string | undefined
-  /** A call waits this long for the cluster. The default is 2,000. */
+  /**
+   * A call waits this long for the cluster. The default of 2,000 outlasts an election. During an
+   * outage, only the first calls wait.
+   */
   readonly timeoutMs?: number | undefined
-  /** Is told of outages and failures. Without a logger, they become process warnings. */
+  /**
+   * The logger is told of each outage once, and of other failures at most once a minute for each
+   * error code. Without a logger, they become process warnings.
+   */
   readonly logger?: AdapterLogger | undefined
-  /** With false, the adapter accepts a version of its library that it was not tested with. */
+  /**
+   * With false, the adapter accepts a version of its library that it was not tested with. The
+   * default is true.
+   */
   readonly checkVersion?: boolean | undefined
 }
 

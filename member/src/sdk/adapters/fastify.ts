@@ -28,7 +28,15 @@ const NAME = 'raftbase'
 
 /**
  * A Fastify plugin that takes the options of `openCluster`, and adds the result to the instance as
- * `raftbase`. Later plugins load once the cluster is open, however long that takes.
+ * `raftbase`. Later plugins load once the cluster is open, however long that takes. `logger`
+ * defaults to Fastify's, and `app.close()` closes the cluster.
+ * @example
+ * import Fastify from 'fastify'
+ * import { fastifyRaftbase } from 'raftbase/fastify'
+ *
+ * const app = Fastify()
+ * await app.register(fastifyRaftbase)
+ * app.get('/visits', async () => (await app.raftbase.kv.increment('visits')).value)
  */
 export function fastifyRaftbase(
   instance: object,

@@ -62,6 +62,7 @@ const LEAVE_STEP_MS = 2000
 const MACHINE_MISSING =
   'the cluster has a machine that this program has not opened: its commands are kept here, and not applied'
 
+/** A member that runs in a worker thread of this program, as `startMember` returns it. */
 export class EmbeddedMember extends Cluster {
   readonly name: string
   readonly events = new EventEmitter<MemberEvents>()
@@ -152,7 +153,11 @@ export class EmbeddedMember extends Cluster {
     }
   }
 
-  /** Writes the whole store to a file, which gets its name only once it is verified and durable. */
+  /**
+   * Writes the whole store to a file, which gets its name only once it is verified and durable.
+   * @example
+   * const { bytes, digest } = await member.saveSnapshot('./backup.snapshot', { overwrite: true })
+   */
   saveSnapshot(path: string, options: SnapshotOptions = {}): Promise<SavedSnapshot> {
     const warn = (fields: object, message: string): void => this.#log.warn(fields, message)
     return saveSnapshot({ rpc: this.#rpc, warn }, path, options)
@@ -160,7 +165,10 @@ export class EmbeddedMember extends Cluster {
 
   /**
    * Releases this program's locks, removes the member from its cluster permanently, and closes it.
-   * If the cluster rejects the removal, the member keeps running.
+   * If the cluster rejects the removal, the member keeps running. The error is MEMBERSHIP_UNSAFE if
+   * no majority would remain. Delete `dataDir` before you join again.
+   * @example
+   * await member.leave()
    */
   async leave(options: CallOptions = {}): Promise<void> {
     checkOptions('leave', options, CALL_VALIDATORS)
@@ -182,6 +190,8 @@ export class EmbeddedMember extends Cluster {
   /**
    * Releases this program's locks and leaderships, transfers Raft leadership, and stops the member,
    * which stays part of its cluster. It never rejects, even after a failure.
+   * @example
+   * process.once('SIGTERM', () => void member.close())
    */
   async close(): Promise<void> {
     this.#missingMachines.stop()

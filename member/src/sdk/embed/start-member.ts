@@ -31,7 +31,8 @@ import { warnOfUnusedSettings } from './unused-settings.ts'
 export interface MemberOptions extends MemberSettings, LoginOptions {
   /**
    * Joins the running cluster that has these client URLs, first as a learner and then as a voter.
-   * It replaces `initialCluster`, and can stay in the options for later starts.
+   * It replaces `initialCluster`, and can stay in the options for later starts. A member that has
+   * lost its data rejects with AWAITING_REPLACEMENT until `removeMember` has removed it.
    */
   readonly join?: string | readonly string[] | JoinOptions | undefined
   /**
@@ -39,7 +40,10 @@ export interface MemberOptions extends MemberSettings, LoginOptions {
    * and under `raftbase dev`. Otherwise only the states that need a person become process warnings.
    */
   readonly logger?: MemberLogger | undefined
-  /** Says that this instance is meant to be a cluster of its own, which avoids a warning in production. */
+  /**
+   * Says that this instance is meant to be a cluster of its own, which avoids a warning in
+   * production. RAFTBASE_STANDALONE=true does the same.
+   */
   readonly standalone?: boolean | undefined
   /** Registers this program, so that `instances()` lists it. By default it does not register. */
   readonly instance?: boolean | InstanceOptions | undefined
@@ -52,6 +56,15 @@ export interface MemberOptions extends MemberSettings, LoginOptions {
  * with the startup error, such as CONFIG_INVALID or ADDRESS_IN_USE. With `join`, it resolves once
  * the member is a voter. In a pod of a RaftCluster and under `raftbase dev`, the settings come from
  * the environment, and it resolves once the member is ready.
+ * @example
+ * import { startMember } from 'raftbase'
+ *
+ * await using member = await startMember({
+ *   name: 'n2',
+ *   peerUrl: 'http://10.0.0.2:2380',
+ *   clientUrl: 'http://10.0.0.2:2379',
+ *   join: 'http://10.0.0.1:2379',
+ * })
  */
 export async function startMember(options: MemberOptions = {}): Promise<EmbeddedMember> {
   mustBeObject(options)

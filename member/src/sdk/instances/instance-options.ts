@@ -15,7 +15,7 @@ export interface InstanceOptions {
   readonly name?: string | undefined
   /**
    * Tells other programs how to reach this one. In a pod of a RaftCluster and under `raftbase dev`,
-   * the default is `http://IP:PORT`.
+   * the default is `http://IP:PORT`. Elsewhere there is no default.
    */
   readonly address?: string | undefined
   /** Any JSON value of up to 8 KiB, such as a version or a zone. */

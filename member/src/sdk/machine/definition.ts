@@ -16,10 +16,24 @@ import {
 export interface MachineContext<Command> {
   /** Milliseconds since the Unix epoch. It is the same in every program, and never decreases. */
   readonly now: number
-  /** Returns a number in [0, 1) that is the same in every program. It is not fit for secrets. */
+  /**
+   * Returns a number in [0, 1) that is the same in every program. It is not fit for secrets.
+   * @example
+   * const dice = 1 + Math.floor(6 * context.random())
+   */
   readonly random: () => number
-  /** Applies `command` once, at `now + delayMs` or later. It replaces a timer of the same name. */
+  /**
+   * Applies `command` once, at `now + delayMs` or later. It replaces a timer of the same name.
+   * Timers survive restarts. A command that throws is not retried.
+   * @example
+   * context.setTimer('reservation/17', 60_000, { count: -2 })
+   */
   readonly setTimer: (name: string, delayMs: number, command: Command) => void
+  /**
+   * Cancels the timer with this name, if there is one.
+   * @example
+   * context.clearTimer('reservation/17')
+   */
   readonly clearTimer: (name: string) => void
 }
 
@@ -31,10 +45,16 @@ export interface MachineDefinition<State, Command, Result> {
    * takes effect with `activate`, which stops the machine in programs that lack it.
    */
   readonly version: number
+  /**
+   * Returns the first state. A state may hold primitives, BigInt, plain objects, arrays, Map, Set,
+   * Date and bytes. Any other value stops the machine at its next snapshot with INTERNAL.
+   */
   readonly initial: () => State
   /**
    * Mutates the state. `propose` resolves with its result or rejects with its error. It must be
    * deterministic, so take time and randomness from `context`. `version` is the active version.
+   * Changes before a throw are not rolled back. Returning a promise stops the machine with
+   * INTERNAL.
    */
   readonly apply: (
     state: State,
@@ -42,8 +62,9 @@ export interface MachineDefinition<State, Command, Result> {
     version: number,
     context: MachineContext<Command>,
   ) => Result
-  /** These two convert a state that holds instances of your own classes to JSON and back. */
+  /** Converts a state that holds instances of your own classes to JSON, without loss. */
   readonly snapshot?: (state: State) => Json | object
+  /** Converts the result of `snapshot` back to a state. */
   readonly restore?: (snapshot: Json) => State
 }
 

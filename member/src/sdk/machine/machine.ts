@@ -60,6 +60,10 @@ export interface MachineHost {
   readonly deferActivation?: (() => void) | undefined
 }
 
+/**
+ * A replicated state machine, as `cluster.machine` opens it. If it stops, such as with
+ * MACHINE_DIVERGED or MACHINE_DAMAGED, `closed` and every call reject with the reason.
+ */
 export class Machine<State, Command, Result> {
   readonly #host: MachineHost
   readonly #seniority: Seniority | undefined
@@ -178,7 +182,9 @@ export class Machine<State, Command, Result> {
     return this.#replica.version
   }
 
-  /** How the machine is stored: 1 is the format of raftbase 0.2.0. An empty machine has none. */
+  /**
+   * The storage format. Format 1 has no time, random numbers or timers. An empty machine has none.
+   */
   get format(): 1 | 2 | undefined {
     return this.#follower.storedLog.format
   }
@@ -193,7 +199,14 @@ export class Machine<State, Command, Result> {
     return this.#seniority?.isVerified ?? true
   }
 
-  /** Every program applies the command once. Resolves with a copy of what `apply` returns here. */
+  /**
+   * Every program applies the command once. Resolves with a copy of what `apply` returns here. The
+   * command must be JSON. Rejects with the error of `apply`, with OVERLOADED if 10,000 commands are
+   * pending, with NO_SPACE in a full store, and with OUTCOME_UNKNOWN after a timeout or if this
+   * program had to catch up from a snapshot.
+   * @example
+   * const left = await stock.propose({ count: 2 })
+   */
   propose(command: Command, options: CallOptions = {}): Promise<Result> {
     return quietAtClose(this.#rpc, async () => {
       checkOptions('propose', options, CALL_VALIDATORS)
@@ -204,6 +217,8 @@ export class Machine<State, Command, Result> {
   /**
    * Calls `look` with a read-only view of the state, which includes every acknowledged command
    * unless `isLocal` is set. Resolves with a copy of its result.
+   * @example
+   * const left = await stock.read((state) => state.left)
    */
   async read<T>(look: (state: State) => T, options: MachineReadOptions = {}): Promise<T> {
     checkArgument('read', 'look', look, FUNCTION)
@@ -215,8 +230,11 @@ export class Machine<State, Command, Result> {
   }
 
   /**
-   * Yields the commands that this program applies from this call on, in order, until `close`. It
-   * throws OVERLOADED or REVISION_COMPACTED rather than skip one.
+   * Yields the commands that this program applies from this call on, in order, until `close`.
+   * Rather than skip one, it throws OVERLOADED when 100,000 commands or 64 MiB are unread, and
+   * REVISION_COMPACTED when the program had to catch up from a snapshot.
+   * @example
+   * for await (const { command, result } of stock.subscribe({ signal })) console.log(command, result)
    */
   subscribe(
     options: SubscribeOptions = {},
@@ -237,7 +255,11 @@ export class Machine<State, Command, Result> {
 
   /**
    * Activates the newest rules that this program knows. In a pod of a RaftCluster it does nothing,
-   * because the operator activates them after the rollout.
+   * because the operator activates them after the rollout. A program that lacks the version stops
+   * its machine with LEVEL_UNSUPPORTED.
+   * @example
+   * // Deploy the new version to every program first.
+   * await stock.activate()
    */
   async activate(options: CallOptions = {}): Promise<void> {
     checkOptions('activate', options, CALL_VALIDATORS)
@@ -256,8 +278,10 @@ export class Machine<State, Command, Result> {
   }
 
   /**
-   * Converts the machine to format 2 permanently. Programs that use raftbase 0.2.0 stop with
+   * Converts the machine to format 2 permanently. Programs that know only format 1 stop with
    * LEVEL_UNSUPPORTED. It is idempotent, so every program may call it at startup.
+   * @example
+   * if (stock.format === 1) await stock.upgrade()
    */
   async upgrade(options: CallOptions = {}): Promise<void> {
     checkOptions('upgrade', options, CALL_VALIDATORS)
@@ -288,6 +312,11 @@ export class Machine<State, Command, Result> {
     }
   }
 
+  /**
+   * Stops the machine in this program. Its state stays in the cluster.
+   * @example
+   * stock.close()
+   */
   close(): void {
     this.#end(undefined)
   }

@@ -58,21 +58,38 @@ export class Mirror {
     return this.#entries.size
   }
 
-  /** Takes the whole key, as `kv.get` does. Throws INVALID_ARGUMENT if it lacks the prefix. */
+  /**
+   * Takes the whole key, as `kv.get` does. Throws INVALID_ARGUMENT if it lacks the prefix.
+   * @example
+   * const theme = flags.get('flags/theme').value ?? 'light'
+   */
   get(key: Key): Entry | Missing {
     return (typeof key === 'string' ? this.#entries.get(key) : undefined) ?? this.#find(key)
   }
 
+  /**
+   * Returns whether the key exists.
+   * @example
+   * if (flags.has('flags/maintenance')) console.log('closed for maintenance')
+   */
   has(key: Key): boolean {
     return this.get(key) !== MISSING
   }
 
-  /** Yields entries in key order, all from the revision at which the loop began. */
+  /**
+   * Yields entries in key order, all from the revision at which the loop began.
+   * @example
+   * for (const { key, value } of flags) console.log(key, value)
+   */
   [Symbol.iterator](): IterableIterator<Entry> {
     return this.#follower.copy.sorted.values()
   }
 
-  /** Stops following the cluster. The last values stay readable. */
+  /**
+   * Stops following the cluster. The last values stay readable.
+   * @example
+   * flags.close()
+   */
   close(): void {
     this.#follower.close()
   }

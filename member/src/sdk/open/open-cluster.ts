@@ -24,7 +24,10 @@ export interface OpenOptions extends MemberOptions, DiscoverOptions, SeatOptions
   readonly endpoints?: ConnectOptions['endpoints'] | undefined
   /** The TLS settings for https endpoints, or the certificates that replace `secret`. */
   readonly tls?: ConnectOptions['tls']
-  /** Describes this program in `instances()`. It registers unless this is false. */
+  /**
+   * Describes this program in `instances()`. It registers unless this is false. If the cluster
+   * refuses the record, the program gets the warning RAFTBASE_NOT_REGISTERED and keeps trying.
+   */
   readonly instance?: boolean | InstanceOptions | undefined
 }
 
@@ -34,7 +37,13 @@ export interface OpenedCluster extends Cluster {
   readonly name: string
   /** Resolves after `close`, and rejects if the program's member fails. */
   readonly closed: Promise<void>
-  /** Releases this program's locks and leaderships, and stops its member or client. Never rejects. */
+  /**
+   * Releases this program's locks and leaderships, and stops its member or client. Never rejects.
+   * Without a majority, it lets the locks expire after trying for two seconds. Await your writes
+   * first, because one in flight may reject with OUTCOME_UNKNOWN.
+   * @example
+   * process.once('SIGTERM', () => void cluster.close())
+   */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
@@ -51,10 +60,16 @@ const NEEDS_ENDPOINTS: Validator = {
 
 /**
  * Opens the cluster. With `endpoints`, the program is a client, as with `connect`. In a pod of a
- * RaftCluster and under `raftbase dev`, the environment says whether it is a member or a client, and
- * the call resolves once the cluster serves it. So it does with `discover`, where the instances form
- * a cluster by themselves. Otherwise the call acts as `startMember`, except that all who open the
- * same data directory, such as the workers of PM2, share one member.
+ * RaftCluster and under `raftbase dev`, the environment says whether it is a member or a client,
+ * and the call resolves once the cluster serves it. So it does with `discover`, where the instances
+ * form a cluster by themselves. Otherwise the call acts as `startMember`, except that all who open
+ * the same data directory, such as the workers of PM2, share one member. `dataDir` defaults to
+ * RAFTBASE_DATA_DIR if that is set.
+ * @example
+ * import { openCluster } from 'raftbase'
+ *
+ * await using cluster = await openCluster()
+ * await cluster.kv.put('greeting', 'hello')
  */
 export async function openCluster(options: OpenOptions = {}): Promise<OpenedCluster> {
   checkArgument('openCluster', 'options', options, OBJECT)

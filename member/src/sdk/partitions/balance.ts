@@ -14,7 +14,13 @@ export const COUNT: Validator = {
   isValid: (value) => isWhole(1)(value) && Number(value) <= COUNT_MAX,
 }
 
-/** Returns the partition of a key: the CRC-32 of its bytes (UTF-8 for text), modulo `count`. */
+/**
+ * Returns the partition of a key: the CRC-32 of its bytes (UTF-8 for text), modulo `count`.
+ * @example
+ * import { partitionOf } from 'raftbase'
+ *
+ * await cluster.kv.put(`orders/${partitionOf('ada', 64)}/17`, { item: 'tea' })
+ */
 export function partitionOf(key: Key, count: number): number {
   checkArgument('partitionOf', 'key', key, KEY)
   checkArgument('partitionOf', 'count', count, COUNT)

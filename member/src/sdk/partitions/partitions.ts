@@ -33,7 +33,8 @@ export interface PartitionsOptions {
   readonly handoverMs?: number | undefined
   /**
    * Receives the errors of the work, and without a partition those that keep this instance from
-   * getting partitions. By default they become process warnings.
+   * getting partitions, such as NO_SPACE. By default they become the process warning
+   * RAFTBASE_PARTITION_ERROR. Failed work restarts after 1 second, which doubles up to 30.
    */
   readonly onError?: ((error: unknown, partition: number | undefined) => void) | undefined
 }
@@ -70,14 +71,22 @@ export class Partitions {
     this.#participant = participant
   }
 
-  /** Returns the partition of a key, under the count that is in force. */
+  /**
+   * Returns the partition of a key, under the count that is in force.
+   * @example
+   * await cluster.kv.put(`orders/${carts.partitionOf('ada')}/17`, { item: 'tea' })
+   */
   partitionOf(key: Key): number {
     return partitionOf(key, this.#participant.count)
   }
 
   /**
-   * Returns the instance that owns the key's partition, without a request to the cluster. While
-   * the partition has no owner it waits, for 10 seconds by default, and then rejects with TIMEOUT.
+   * Returns the instance that owns the key's partition, without a request to the cluster. While the
+   * partition has no owner it waits, for 10 seconds by default, and then rejects with TIMEOUT.
+   * After `close`, it rejects with SHUTTING_DOWN.
+   * @example
+   * const { address, isSelf } = await carts.ownerOf('ada')
+   * if (!isSelf) await fetch(`${address}/carts/ada`)
    */
   async ownerOf(key: Key, options: CallOptions = {}): Promise<Instance> {
     checkArgument('ownerOf', 'key', key, KEY)
@@ -103,7 +112,11 @@ export class Partitions {
     throw this.#rpc.timeoutError(`${subject} had no running owner within timeoutMs`)
   }
 
-  /** Aborts the work, and hands each partition over when its work has ended. It never rejects. */
+  /**
+   * Aborts the work, and hands each partition over when its work has ended. It never rejects.
+   * @example
+   * await carts.close()
+   */
   close(): Promise<void> {
     return this.#participant.close()
   }

@@ -41,7 +41,13 @@ export interface Applied<State, Command, Result> {
   readonly clearedTimers: readonly string[]
 }
 
-/** Calls the machine's `apply` once, and throws what it throws. */
+/**
+ * Calls the machine's `apply` once, and throws what it throws.
+ * @example
+ * import { applyCommand } from 'raftbase/testing'
+ *
+ * const { result, state } = applyCommand(STOCK, { count: 2 }, { state: { left: 5 } })
+ */
 export function applyCommand<State, Command, Result>(
   definition: MachineDefinition<State, Command, Result>,
   command: NoInfer<Command>,

@@ -43,7 +43,11 @@ export class TestClock {
     this.#members = members
   }
 
-  /** Returns the milliseconds since the Unix epoch, like `Date.now`. */
+  /**
+   * Returns the milliseconds since the Unix epoch, like `Date.now`.
+   * @example
+   * const today = new Date(testCluster.clock.now())
+   */
   now(): number {
     return this.#clock.wallMs()
   }
@@ -51,12 +55,19 @@ export class TestClock {
   /**
    * Moves the time forward, and stops at each timer and tick on the way. Resolves once the due keys
    * are gone, the due timers are applied and the work of the due ticks has finished.
+   * @example
+   * await testCluster.kv.put('code', '1234', { ttlSeconds: 60 })
+   * await testCluster.clock.advance(61_000) // The key is gone now.
    */
   advance(ms: number, options: AdvanceOptions = {}): Promise<void> {
     return this.#move('advance', ms, options)
   }
 
-  /** Acts as `advance`, but moves the time in one step, as if all programs had been down. */
+  /**
+   * Acts as `advance`, but moves the time in one step, as if all programs had been down.
+   * @example
+   * await testCluster.clock.jump(24 * 3_600_000)
+   */
   jump(ms: number, options: AdvanceOptions = {}): Promise<void> {
     return this.#move('jump', ms, options)
   }

@@ -43,12 +43,20 @@ export class TestCluster extends ConnectedCluster {
     this.directory = parts.directory
   }
 
-  /** Returns a running member: n1, n2 or n3. */
+  /**
+   * Returns a running member: n1, n2 or n3.
+   * @example
+   * await testCluster.member('n2').kv.put('greeting', 'hello')
+   */
   member(name = 'n1'): EmbeddedMember {
     return this.#parts.members.member(name)
   }
 
-  /** Returns another client, which follows the test clock and is closed with the cluster. */
+  /**
+   * Returns another client, which follows the test clock and is closed with the cluster.
+   * @example
+   * const otherInstance = testCluster.connect()
+   */
   connect(): ConnectedCluster {
     if (this.#closing !== undefined) throw closedError(undefined, 'the test cluster')
     const client = new ConnectedCluster(dial(this.endpoints, {}, this.#parts.dependencies), {})
@@ -56,20 +64,30 @@ export class TestCluster extends ConnectedCluster {
     return client
   }
 
-  /** Shuts a member down, and keeps its data and ports. */
+  /**
+   * Shuts a member down, and keeps its data and ports.
+   * @example
+   * await testCluster.stop('n2')
+   */
   async stop(name = 'n1'): Promise<void> {
     await this.#parts.members.stop(name)
   }
 
   /**
-   * Starts a member on its data, after stopping it if it runs. Resolves with the new object for
-   * it, once it is ready or, without a majority, once it is listening.
+   * Starts a member on its data, after stopping it if it runs. Resolves with the new object for it,
+   * once it is ready or, without a majority, once it is listening.
+   * @example
+   * const member = await testCluster.restart('n2')
    */
   async restart(name = 'n1'): Promise<EmbeddedMember> {
     return this.#parts.members.restart(name)
   }
 
-  /** Closes the machines, the clients and the members, and deletes the directory. */
+  /**
+   * Closes the machines, the clients and the members, and deletes the directory.
+   * @example
+   * await testCluster.close()
+   */
   override close(): Promise<void> {
     this.#parts.work.closeMachines()
     this.#closing ??= this.#close(super.close())

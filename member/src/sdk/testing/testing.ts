@@ -47,6 +47,11 @@ const OWN_SETTING = /^(?:name|dataDir|apiAddr|initialCluster.*|.*Urls?)$/
 /**
  * Starts a cluster of embedded members with a temporary directory and ports of its own, and
  * resolves once it is ready. `close` or `await using` removes it.
+ * @example
+ * import { startTestCluster } from 'raftbase/testing'
+ *
+ * await using testCluster = await startTestCluster({ members: 3 })
+ * await testCluster.kv.put('greeting', 'hello')
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   checkOptions(CALL, options, VALIDATORS)

@@ -47,7 +47,11 @@ export class Message {
     return this.#bytes
   }
 
-  /** Parses the message as JSON. Throws SyntaxError if it is not valid JSON. */
+  /**
+   * Parses the message as JSON. Throws SyntaxError if it is not valid JSON.
+   * @example
+   * for await (const message of cluster.subscribe('chat/lobby')) console.log(message.json())
+   */
   json(): unknown {
     return JSON.parse(this.value)
   }

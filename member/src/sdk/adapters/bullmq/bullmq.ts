@@ -54,6 +54,11 @@ const VALIDATORS: Validators<BackendOptions> = {
 /**
  * Returns a factory for BullMQ's `setDefaultBackendFactory`. Call it once in a program, because the
  * queues of one factory share their requests and their cache. It never closes the cluster.
+ * @example
+ * import { setDefaultBackendFactory } from 'bullmq'
+ * import { createBackend } from 'raftbase/bullmq'
+ *
+ * setDefaultBackendFactory(createBackend(cluster))
  */
 export function createBackend(
   cluster: ClusterSource,

@@ -38,7 +38,15 @@ const SERIALIZED: Validator = {
   isValid: (value) => typeof value === 'string',
 }
 
-/** The `store` of one Keyv. It is a cache: the cluster evicts entries when their space is full. */
+/**
+ * The `store` of one Keyv. It is a cache: the cluster evicts entries when their space is full.
+ * After failed writes of more than 10,000 keys, the store deletes its whole namespace.
+ * @example
+ * import { Keyv } from 'keyv'
+ * import { KeyvRaftbase } from 'raftbase/keyv'
+ *
+ * const keyv = new Keyv({ store: new KeyvRaftbase(cluster), namespace: 'products' })
+ */
 export class KeyvRaftbase {
   /** Keyv sets this. */
   namespace: string | undefined = undefined
@@ -70,7 +78,11 @@ export class KeyvRaftbase {
     Object.defineProperty(this, 'capabilities', { get: () => void (this.#isKeyv6 = true) })
   }
 
-  /** Each Keyv calls this once. The store emits no events, because its methods reject instead. */
+  /**
+   * Each Keyv calls this once. The store emits no events, because its methods reject instead.
+   * @example
+   * keyv.on('error', (error) => console.error(error)) // Listen on the Keyv, not on its store.
+   */
   on(event: string, _listener?: unknown): this {
     if (event === 'error' && ++this.#ownerCount === 2) {
       const message = `${ADAPTER}: two Keyv instances share one store, and so its last namespace: create a KeyvRaftbase for each`
@@ -79,7 +91,11 @@ export class KeyvRaftbase {
     return this
   }
 
-  /** Misses while the cluster is unavailable. */
+  /**
+   * Misses while the cluster is unavailable.
+   * @example
+   * const price = await keyv.get<number>('tea')
+   */
   get<Value = string>(key: string): Promise<Value | undefined> {
     return this.#order.run({ key: this.#keyOf(key), hasSteps: false }, () => this.#get<Value>(key))
   }
@@ -93,13 +109,21 @@ export class KeyvRaftbase {
     }
   }
 
+  /**
+   * Resolves with false while the cluster is unavailable.
+   * @example
+   * const isCached = await keyv.has('tea')
+   */
   async has(key: string): Promise<boolean> {
     return (await this.get(key)) !== undefined
   }
 
   /**
    * Resolves with false if the cluster is unavailable or has no room for the value, so that the
-   * request that computed the value still succeeds. The key's earlier value is then deleted.
+   * request that computed the value still succeeds. The key's earlier value is then deleted. A
+   * value is limited by `maxRequestBytes`.
+   * @example
+   * await keyv.set('tea', 3.5, 60_000)
    */
   set(key: string, value: unknown, ttlMs?: number): Promise<boolean> {
     return this.#order.run({ key: this.#keyOf(key), hasSteps: false }, () =>
@@ -135,7 +159,11 @@ export class KeyvRaftbase {
     }
   }
 
-  /** Rejects while the cluster is unavailable, because false would mean that no value exists. */
+  /**
+   * Rejects while the cluster is unavailable, because false would mean that no value exists.
+   * @example
+   * await keyv.delete('tea')
+   */
   delete(key: string): Promise<boolean> {
     return this.#order.run({ key: this.#keyOf(key), hasSteps: false }, () => this.#delete(key))
   }
@@ -156,7 +184,11 @@ export class KeyvRaftbase {
     }
   }
 
-  /** Deletes the entries of this namespace only. Rejects while the cluster is unavailable. */
+  /**
+   * Deletes the entries of this namespace only. Rejects while the cluster is unavailable.
+   * @example
+   * await keyv.clear()
+   */
   async clear(): Promise<void> {
     const prefix = this.#prefix
     try {
@@ -169,15 +201,29 @@ export class KeyvRaftbase {
     }
   }
 
+  /**
+   * Acts as `get` for each key.
+   * @example
+   * const [tea, milk] = await keyv.getMany<number>(['tea', 'milk'])
+   */
   async getMany<Value = string>(keys: string[]): Promise<(Value | undefined)[]> {
     return this.#each(keys, (key) => this.#get<Value>(key))
   }
 
+  /**
+   * Acts as `has` for each key.
+   * @example
+   * const [hasTea, hasMilk] = await keyv.hasMany(['tea', 'milk'])
+   */
   async hasMany(keys: string[]): Promise<boolean[]> {
     return (await this.getMany(keys)).map((value) => value !== undefined)
   }
 
-  /** Resolves with a boolean for each entry. The two versions of Keyv declare different results. */
+  /**
+   * Resolves with a boolean for each entry. The two versions of Keyv declare different results.
+   * @example
+   * await keyv.setMany([{ key: 'tea', value: 3.5 }, { key: 'milk', value: 1, ttl: 60_000 }])
+   */
   async setMany<Result = boolean[]>(
     entries: { key: string; value: unknown; ttl?: number | undefined }[],
   ): Promise<Result> {
@@ -186,13 +232,21 @@ export class KeyvRaftbase {
     return (await this.#each(keys, set)) as Result
   }
 
-  /** Resolves with whether any key existed for Keyv 5, and with a boolean for each for Keyv 6. */
+  /**
+   * Resolves with whether any key existed for Keyv 5, and with a boolean for each for Keyv 6.
+   * @example
+   * await keyv.deleteMany(['tea', 'milk'])
+   */
   async deleteMany<Result = boolean>(keys: string[]): Promise<Result> {
     const results = await this.#each(keys, (key) => this.#delete(key))
     return (this.#isKeyv6 ? results : results.some(Boolean)) as Result
   }
 
-  /** Yields the keys and values of this namespace. Throws while the cluster is unavailable. */
+  /**
+   * Yields the keys and values of this namespace. Throws while the cluster is unavailable.
+   * @example
+   * for await (const [key, value] of keyv.iterator!(keyv.namespace)) console.log(key, value)
+   */
   async *iterator<Value = string>(): AsyncGenerator<(string | Awaited<Value>)[], void> {
     const prefix = this.#prefix
     let entries: ReturnType<Cluster['kv']['list']> | undefined
@@ -208,7 +262,11 @@ export class KeyvRaftbase {
     }
   }
 
-  /** Makes a last attempt to delete stale entries. The cluster stays open. */
+  /**
+   * Makes a last attempt to delete stale entries. The cluster stays open.
+   * @example
+   * await keyv.disconnect()
+   */
   async disconnect(): Promise<void> {
     await this.#stale.close().catch(ifUnavailable)
   }

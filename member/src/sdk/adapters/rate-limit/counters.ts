@@ -11,10 +11,13 @@ import { boundedKey, digestOf, keySegment } from '../bounded-key.ts'
 import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
 import { type Access, ALL_KEYS } from '../operation-order.ts'
 
+/** Limiters count in fixed windows. Windows and blocks are rounded up to whole seconds. */
 export interface RateLimitOptions extends AdapterOptions {
   /**
    * Decides about a request that cannot be counted because the cluster is unavailable. The default
-   * is to refuse it, unless the library has been told to pass on errors of its store.
+   * is to refuse it, unless the library has been told to pass on errors of its store. A refusal has
+   * status 503, or makes `consume` reject with a RaftbaseError. With 'allow', the request passes
+   * uncounted. An `insuranceLimiter` takes precedence over both.
    */
   readonly whenUnavailable?: 'allow' | 'refuse' | undefined
 }

@@ -39,7 +39,15 @@ export interface ExpressHits {
 
 const VALIDATORS: Validators<ExpressRateLimitOptions> = { name: NAME, ...RATE_LIMIT_VALIDATORS }
 
-/** The `store` of one limiter of express-rate-limit. */
+/**
+ * The `store` of one limiter of express-rate-limit.
+ * @example
+ * import { rateLimit } from 'express-rate-limit'
+ * import { ExpressRateLimitStore } from 'raftbase/rate-limit'
+ *
+ * const limits = new ExpressRateLimitStore(cluster)
+ * app.use(rateLimit({ windowMs: 60_000, limit: 100, store: limits }))
+ */
 export class ExpressRateLimitStore {
   /** The prefix of this limiter's keys, which is known once the limiter has been created. */
   prefix = ''
@@ -55,6 +63,11 @@ export class ExpressRateLimitStore {
     this.#options = options
   }
 
+  /**
+   * Takes the limiter's settings. `rateLimit` calls it, so you need it only without a limiter.
+   * @example
+   * limits.init({ windowMs: 60_000, limit: 100 })
+   */
   init(settings: ExpressLimiterSettings): void {
     const { name } = this.#options
     const prefix = this.#counters.prefixOf(
@@ -66,6 +79,11 @@ export class ExpressRateLimitStore {
     this.#settings = settings
   }
 
+  /**
+   * Counts one hit of a client.
+   * @example
+   * const { totalHits, resetTime } = await limits.increment('203.0.113.7')
+   */
   async increment(key: string): Promise<ExpressHits> {
     const { windowMs, passOnStoreError } = this.#mustHaveSettings()
     try {
@@ -79,8 +97,10 @@ export class ExpressRateLimitStore {
   }
 
   /**
-   * The response has been sent by now, so after a failure the hit stays counted. The circuit breaker
-   * reports it. Older versions of the library would leave a rejection unhandled.
+   * The response has been sent by now, so after a failure the hit stays counted. The circuit
+   * breaker reports it. Older versions of the library would leave a rejection unhandled.
+   * @example
+   * await limits.decrement('203.0.113.7')
    */
   async decrement(key: string): Promise<void> {
     const { windowMs } = this.#mustHaveSettings()
@@ -89,15 +109,30 @@ export class ExpressRateLimitStore {
     })
   }
 
+  /**
+   * Reads a client's hits without counting one.
+   * @example
+   * const hits = (await limits.get('203.0.113.7'))?.totalHits ?? 0
+   */
   async get(key: string): Promise<ExpressHits | undefined> {
     const count = await this.#counters.read(this.#key(key))
     return count && hitsOf(count)
   }
 
+  /**
+   * Deletes the counter of one client.
+   * @example
+   * await limits.resetKey('203.0.113.7')
+   */
   async resetKey(key: string): Promise<void> {
     await this.#counters.delete(this.#key(key))
   }
 
+  /**
+   * Deletes all counters of this limiter.
+   * @example
+   * await limits.resetAll()
+   */
   async resetAll(): Promise<void> {
     this.#mustHaveSettings()
     await this.#counters.delete({ prefix: this.prefix })

@@ -36,7 +36,18 @@ interface Settings {
   readonly routeInfo?: { readonly method?: unknown; readonly url?: string }
 }
 
-/** Returns the class to pass as the `store` of @fastify/rate-limit. */
+/**
+ * Returns the class to pass as the `store` of `@fastify/rate-limit`. A route with its own settings
+ * or `groupId` has its own counters. Use `prefix` to separate two registrations.
+ * @example
+ * import rateLimit from '@fastify/rate-limit'
+ * import Fastify from 'fastify'
+ * import { fastifyRateLimitStore } from 'raftbase/rate-limit'
+ *
+ * const app = Fastify()
+ * const store = fastifyRateLimitStore(cluster)
+ * await app.register(rateLimit, { timeWindow: 60_000, max: 100, store })
+ */
 export function fastifyRateLimitStore(
   cluster: ClusterSource,
   options: RateLimitOptions = {},

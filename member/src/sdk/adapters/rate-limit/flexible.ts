@@ -65,7 +65,14 @@ const VALIDATORS = {
   ...RATE_LIMIT_VALIDATORS,
 } satisfies Record<keyof FlexibleRateLimitOptions, Validator>
 
-/** Returns a limiter of rate-limiter-flexible, which must be installed. */
+/**
+ * Returns a limiter of rate-limiter-flexible, which must be installed.
+ * @example
+ * import { flexibleRateLimiter } from 'raftbase/rate-limit'
+ *
+ * const logins = flexibleRateLimiter(cluster, { points: 5, duration: 60 })
+ * await logins.consume('ada')
+ */
 export function flexibleRateLimiter(
   cluster: ClusterSource,
   options: FlexibleRateLimitOptions,

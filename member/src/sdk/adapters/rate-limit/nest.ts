@@ -20,7 +20,17 @@ export interface NestHits {
   timeToBlockExpire: number
 }
 
-/** The `storage` of a ThrottlerModule. */
+/**
+ * The `storage` of a ThrottlerModule.
+ * @example
+ * import { NestThrottlerStorage } from 'raftbase/rate-limit'
+ *
+ * // Pass these options to ThrottlerModule.forRoot.
+ * const options = {
+ *   throttlers: [{ ttl: 60_000, limit: 100 }],
+ *   storage: new NestThrottlerStorage(cluster),
+ * }
+ */
 export class NestThrottlerStorage {
   readonly #counters: Counters
   readonly #options: RateLimitOptions
@@ -32,7 +42,13 @@ export class NestThrottlerStorage {
     this.#options = options
   }
 
-  /** Version 5 passes only the first two arguments, and compares the hits with the limit itself. */
+  /**
+   * Version 5 passes only the first two arguments, and compares the hits with the limit itself.
+   * @example
+   * import { NestThrottlerStorage } from 'raftbase/rate-limit'
+   *
+   * const { totalHits } = await new NestThrottlerStorage(cluster).increment('ada', 60_000)
+   */
   async increment(
     key: string,
     windowMs: number,

@@ -67,7 +67,15 @@ const LISTING: Access = { key: ALL_KEYS, hasSteps: false }
 
 /**
  * Keeps sessions in the cluster, under the prefix `session/` by default. Without a callback, a
- * method returns a promise.
+ * method returns a promise. Without a majority, a request that needs its session fails with status
+ * 503.
+ * @example
+ * import session from 'express-session'
+ * import { SessionStore } from 'raftbase/session'
+ *
+ * const sessions = new SessionStore(cluster)
+ * const secret = process.env.SESSION_SECRET!
+ * app.use(session({ store: sessions, secret, resave: false, saveUninitialized: false }))
  */
 export class SessionStore extends EventEmitter {
   readonly #prefix: string
@@ -93,7 +101,11 @@ export class SessionStore extends EventEmitter {
     this.#breaker = new CircuitBreaker(cluster, { prefix, timeoutMs, logger, ...report })
   }
 
-  /** The result is null if the session does not exist or has expired. */
+  /**
+   * The result is null if the session does not exist or has expired.
+   * @example
+   * const session = await sessions.get(request.sessionID)
+   */
   get<Session = StoredSession>(id: string): Promise<Session | null>
   get<Session = StoredSession>(id: string, callback: SessionCallback<Session | null>): void
   get(id: string, callback?: SessionCallback<StoredSession | null>): unknown {
@@ -107,7 +119,10 @@ export class SessionStore extends EventEmitter {
 
   /**
    * Creates or replaces a session. If express-session loaded or saved the session and it has since
-   * been destroyed, it stays destroyed, so that a slow request cannot undo a logout.
+   * been destroyed, it stays destroyed, so that a slow request cannot undo a logout. In a new
+   * cluster, it fails with LEVEL_UNSUPPORTED until each member has started.
+   * @example
+   * await sessions.set(request.sessionID, request.session)
    */
   set(id: string, session: object): Promise<void>
   set(id: string, session: object, callback?: SessionCallback): void
@@ -115,7 +130,14 @@ export class SessionStore extends EventEmitter {
     return answer(this.#set(id, session), callback)
   }
 
-  /** Replaces a session of @fastify/session. Fails with ENOENT if it was destroyed or regenerated. */
+  /**
+   * Replaces a session for `@fastify/session`, which passes the generation that it has loaded.
+   * Fails with ENOENT if the session was destroyed or regenerated.
+   * @example
+   * function save(id: string, generation: string, session: object) {
+   *   sessions.compareAndSet(id, generation, session, (error) => console.log(error ?? 'saved'))
+   * }
+   */
   compareAndSet(id: string, generation: string, session: object, callback: SessionCallback): void
   compareAndSet(
     id: string,
@@ -126,13 +148,22 @@ export class SessionStore extends EventEmitter {
     return answer(this.#compareAndSet(id, generation, session), callback)
   }
 
-  /** Restarts the idle time of a session that exists, without writing its value. */
+  /**
+   * Restarts the idle time of a session that exists, without writing its value.
+   * @example
+   * await sessions.touch(request.sessionID, request.session)
+   */
   touch(id: string, session: object): Promise<void>
   touch(id: string, session: object, callback?: SessionCallback): void
   touch(id: string, session: object, callback?: SessionCallback): unknown {
     return answer(this.#touch(id, session), callback)
   }
 
+  /**
+   * Deletes a session, which logs its user out on every instance.
+   * @example
+   * await sessions.destroy(request.sessionID)
+   */
   destroy(id: string): Promise<void>
   destroy(id: string, callback?: SessionCallback): void
   destroy(id: string, callback?: SessionCallback): unknown {
@@ -141,7 +172,13 @@ export class SessionStore extends EventEmitter {
     return answer(deleted, callback)
   }
 
-  /** The result is an array of all sessions, each with its `id`. */
+  /**
+   * The result is an array of all sessions, each with its `id`.
+   * @example
+   * for (const { id, user } of await sessions.all<{ id: string; user?: string }>()) {
+   *   if (user === 'ada') await sessions.destroy(id)
+   * }
+   */
   all<Session = StoredSession>(): Promise<Session[]>
   all<Session = StoredSession>(callback: SessionCallback<Session[]>): void
   all(callback?: SessionCallback<StoredSession[]>): unknown {
@@ -149,6 +186,11 @@ export class SessionStore extends EventEmitter {
     return answer(sessions, callback)
   }
 
+  /**
+   * Lists the IDs, for which it reads every session.
+   * @example
+   * const ids = await sessions.ids()
+   */
   ids(): Promise<string[]>
   ids(callback: SessionCallback<string[]>): void
   ids(callback?: SessionCallback<string[]>): unknown {
@@ -156,6 +198,11 @@ export class SessionStore extends EventEmitter {
     return answer(ids, callback)
   }
 
+  /**
+   * Counts the sessions, for which it reads all of them.
+   * @example
+   * const count = await sessions.length()
+   */
   length(): Promise<number>
   length(callback: SessionCallback<number>): void
   length(callback?: SessionCallback<number>): unknown {
@@ -163,7 +210,11 @@ export class SessionStore extends EventEmitter {
     return answer(count, callback)
   }
 
-  /** Deletes every key with the store's prefix. */
+  /**
+   * Deletes every key with the store's prefix.
+   * @example
+   * await sessions.clear()
+   */
   clear(): Promise<void>
   clear(callback?: SessionCallback): void
   clear(callback?: SessionCallback): unknown {
@@ -171,15 +222,30 @@ export class SessionStore extends EventEmitter {
     return answer(cleared, callback)
   }
 
-  /** This method and the next two are those of express-session's `Store`, and need that package. */
+  /**
+   * Replaces the request's session with a new one. It needs express-session.
+   * @example
+   * sessions.regenerate(request, (error) => console.log(error ?? 'the session is new'))
+   */
   regenerate(request: object, callback: SessionCallback): void {
     this.#express.regenerate.call(this, request, callback)
   }
 
+  /**
+   * Reads a session as a `Session` object. It needs express-session.
+   * @example
+   * sessions.load(request.sessionID, (error, session) => console.log(error ?? session?.cookie))
+   */
   load<Session = StoredSession>(id: string, callback: SessionCallback<Session>): void {
     this.#express.load.call(this, id, callback)
   }
 
+  /**
+   * Sets `request.session` from a stored session. It needs express-session.
+   * @example
+   * const stored = await sessions.get(request.sessionID)
+   * if (stored !== null) sessions.createSession(request, stored)
+   */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the type is express-session's
   createSession<Session = StoredSession>(request: object, session: object): Session {
     const willTouch = endsWithTouch(request)

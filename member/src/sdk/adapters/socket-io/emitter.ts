@@ -15,18 +15,73 @@ type Rooms = string | readonly string[]
 
 /** The methods of Socket.IO's server that need no answer. Each selection returns a new emitter. */
 export interface Emitter {
+  /**
+   * Selects a namespace.
+   * @example
+   * emitter.of('/admin').emit('reload')
+   */
   of(namespace: string): Emitter
+  /**
+   * Selects the clients in these rooms.
+   * @example
+   * emitter.to('lobby').emit('message', 'hello')
+   */
   to(rooms: Rooms): Emitter
+  /**
+   * This is another name for `to`.
+   * @example
+   * emitter.in(['lobby', 'support']).emit('message', 'hello')
+   */
   in(rooms: Rooms): Emitter
+  /**
+   * Leaves out the clients in these rooms.
+   * @example
+   * emitter.except('muted').emit('message', 'hello')
+   */
   except(rooms: Rooms): Emitter
+  /**
+   * Sets whether the servers may compress the event.
+   * @example
+   * emitter.compress(false).emit('tick')
+   */
   compress(compress: boolean): Emitter
   readonly volatile: Emitter
+  /**
+   * Sends an event to the selected clients. It takes no acknowledgement callback.
+   * @example
+   * emitter.emit('price', { item: 'tea', cents: 350 })
+   */
   emit(event: string, ...args: unknown[]): true
+  /**
+   * Sends an event to the servers.
+   * @example
+   * emitter.serverSideEmit('reload-config')
+   */
   serverSideEmit(event: string, ...args: unknown[]): void
+  /**
+   * Makes the selected clients join these rooms.
+   * @example
+   * emitter.in('user:ada').socketsJoin('admins')
+   */
   socketsJoin(rooms: Rooms): void
+  /**
+   * Makes the selected clients leave these rooms.
+   * @example
+   * emitter.in('user:ada').socketsLeave('admins')
+   */
   socketsLeave(rooms: Rooms): void
+  /**
+   * Disconnects the selected clients. With true, it also closes their connections.
+   * @example
+   * emitter.in('user:ada').disconnectSockets(true)
+   */
   disconnectSockets(close?: boolean): void
-  /** Waits until all earlier calls are written. Rejects if one has failed since the last flush. */
+  /**
+   * Waits until all earlier calls are written. Rejects if one has failed since the last flush.
+   * @example
+   * emitter.emit('done')
+   * await emitter.flush()
+   */
   flush(): Promise<void>
 }
 

@@ -27,7 +27,17 @@ const DEFAULT_TOPIC = 'socket.io'
 const { prefix: _, ...SHARED_VALIDATORS } = ADAPTER_VALIDATORS
 const VALIDATORS: Validators<SocketIoOptions> = { topic: TOPIC, ...SHARED_VALIDATORS }
 
-/** Returns the argument for `io.adapter`. Closing the Socket.IO server leaves the cluster open. */
+/**
+ * Returns the argument for `io.adapter`. Closing the Socket.IO server leaves the cluster open.
+ * Without a majority, events wait up to 10 seconds for the other instances and are then dropped. An
+ * event above `maxRequestBytes` reaches only local clients, and is reported as REQUEST_TOO_LARGE.
+ * @example
+ * import { createAdapter } from 'raftbase/socket.io'
+ * import { Server } from 'socket.io'
+ *
+ * const io = new Server(3000)
+ * io.adapter(createAdapter(cluster))
+ */
 export function createAdapter(
   cluster: ClusterSource,
   options: SocketIoOptions = {},
@@ -48,7 +58,14 @@ export function createAdapter(
   }
 }
 
-/** Returns an emitter for a process without a Socket.IO server. Its `timeoutMs` is 10,000 by default. */
+/**
+ * Returns an emitter for a process without a Socket.IO server. Its `timeoutMs` is 10,000 by
+ * default.
+ * @example
+ * import { createEmitter } from 'raftbase/socket.io'
+ *
+ * const emitter = createEmitter(cluster)
+ */
 export function createEmitter(cluster: ClusterSource, options: SocketIoOptions = {}): Emitter {
   checkAdapterArguments('createEmitter', cluster, options, VALIDATORS)
   return emitterOf(cluster, { ...options, topic: options.topic ?? DEFAULT_TOPIC })
