@@ -6,32 +6,71 @@ export const EXIT_REFUSED = 3
 
 /** Maps each failure code to whether a retry may succeed without intervention. */
 export const BACKUP_FAILURES = {
+  /**
+   * A path, file, region, proxy or redirect is unusable, or the endpoints belong to different
+   * clusters.
+   */
   CONFIG_INVALID: false,
+  /** The S3 library is not installed. */
   LIBRARY_MISSING: false,
+  /** An S3 key is missing, or the token file is unreadable. */
   CREDENTIALS_MISSING: false,
+  /**
+   * The keys are wrong, STS rejects the token, or permissions on the bucket, KMS key, URL or volume
+   * are missing.
+   */
   STORAGE_DENIED: false,
+  /** The server's certificate is not trusted. */
   STORAGE_UNTRUSTED: false,
+  /** The connection failed, broke or was silent for a minute (seconds for small archive files). */
   STORAGE_UNREACHABLE: true,
+  /** The bucket or volume is full. */
   STORAGE_FULL: false,
+  /** The storage returned another error. */
   STORAGE_FAILED: true,
+  /** The bucket does not exist. */
   BUCKET_NOT_FOUND: false,
+  /** The server rejects or ignores the requested encryption. */
   ENCRYPTION_UNAVAILABLE: false,
+  /** A different file already has this name. */
   BACKUP_EXISTS: false,
+  /** Nothing exists at the location. */
   BACKUP_NOT_FOUND: false,
+  /** `delete` found no ID, a different ID or a different checksum. */
   BACKUP_FOREIGN: false,
+  /** The file is corrupt, truncated or not a snapshot. */
   BACKUP_DAMAGED: false,
+  /** A newer version wrote the file, or a snapshot of etcd has data that raftbase cannot import. */
   BACKUP_TOO_NEW: false,
+  /** The backup is intact, but does not have the expected checksum. */
   CHECKSUM_MISMATCH: false,
+  /** The stored backup does not restore to the state that was saved. */
   VERIFY_FAILED: false,
+  /**
+   * The key file is unreadable or malformed, lacks a required key, or does not allow an unencrypted
+   * file.
+   */
   KEY_MISSING: false,
+  /** The archive does not cover the time or revision. */
   POINT_UNAVAILABLE: false,
+  /** Several timelines contain the point, or the cluster's clock passed it more than once. */
   POINT_AMBIGUOUS: false,
+  /** No member delivered a snapshot, or the cluster has no quorum. */
   CLUSTER_UNREACHABLE: true,
+  /** The members reject the certificate or the user. */
   CLUSTER_DENIED: false,
+  /** The cluster is below feature level 2, so it cannot be archived. */
   CLUSTER_TOO_OLD: false,
+  /** The data directory is not empty or not writable. */
   DATA_DIR_UNUSABLE: false,
+  /**
+   * The data directory or `--verify-dir` cannot hold twice the backup, or `TMPDIR` cannot hold a
+   * snapshot of etcd.
+   */
   NO_SPACE: false,
+  /** The command received SIGTERM or SIGINT. */
   INTERRUPTED: true,
+  /** The command hit a bug in raftbase. */
   INTERNAL: true,
 } as const
 

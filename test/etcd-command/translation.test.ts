@@ -189,9 +189,6 @@ describe('flags', () => {
       [...new Set(names)].toSorted(),
     )
     expect(helpText()).not.toMatch(/^.{101}/m)
-    const page = readFileSync(join(import.meta.dirname, '../../docs/etcd-command.md'), 'utf8')
-    const told = FLAGS.filter(({ support }) => support === 'refused' || support === 'own')
-    expect(told.filter(({ name }) => !page.includes(`\`--${name}\``))).toEqual([])
   })
 
   test("the member's own names become etcd's, and paths stay", () => {

@@ -1,4 +1,5 @@
-// docs/commands.md is the help of every command. UPDATE_GOLDEN=1 rewrites it.
+// Generates the parts of the manual that come from the commands' help and failure codes.
+// UPDATE_GOLDEN=1 rewrites them.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -11,8 +12,28 @@ import {
   describeArguments,
 } from '../../../member/src/tools/cli/command.ts'
 import { COMMAND_TABLE } from '../../../member/src/tools/cli/commands.ts'
+import { helpText } from '../../../member/src/tools/etcd-command/help.ts'
 
-const PATH = new URL('../../../docs/commands.md', import.meta.url)
+const ROOT = new URL('../../../', import.meta.url)
+const GENERATED_PART = /(?<=<!-- begin generated .*\n)[\s\S]*?(?=<!-- end generated -->)/
+
+function read(path: string): string {
+  return readFileSync(new URL(path, ROOT), 'utf8')
+}
+
+function expectPage(path: string, page: string): void {
+  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(new URL(path, ROOT), page)
+  expect(read(path)).toBe(page)
+}
+
+function expectPart(path: string, part: string): void {
+  const page = read(path)
+  expect(page).toMatch(GENERATED_PART)
+  expectPage(
+    path,
+    page.replace(GENERATED_PART, () => `\n${part}\n\n`),
+  )
+}
 
 /** Turns the quotations and URLs of a help text into code, and escapes the rest. */
 function markdown(text: string): string {
@@ -70,7 +91,21 @@ test('docs/commands.md has the help of every command (make generate writes it)',
     flagTable(COMMON_ROWS),
     ...COMMAND_TABLE.commands.flatMap(section),
   ]
-  const page = `${paragraphs.join('\n\n')}\n`
-  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(PATH, page)
-  expect(readFileSync(PATH, 'utf8')).toBe(page)
+  expectPage('docs/commands.md', `${paragraphs.join('\n\n')}\n`)
+})
+
+test('docs/etcd-command.md has the help of raftbase etcd', () => {
+  expectPart('docs/etcd-command.md', `\`\`\`text\n${helpText()}\`\`\``)
+})
+
+test('docs/backup-command.md has the comment of each failure code', () => {
+  const codes = read('lib/contracts/backup-result.ts').matchAll(
+    /\/\*\*((?:(?!\*\/).)*)\*\/\s+([A-Z_]+): (true|false)/gs,
+  )
+  const rows = [...codes].map(([, comment, code, isRetryable]) => {
+    const cause = comment!.replaceAll(/\n +\*?/g, '').trim()
+    return `| \`${code}\` | ${isRetryable === 'true' ? 1 : 3} | ${cause} |`
+  })
+  const head = ['| Code | Exit | Cause |', '| --- | --- | --- |']
+  expectPart('docs/backup-command.md', [...head, ...rows].join('\n'))
 })
