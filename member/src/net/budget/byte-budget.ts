@@ -6,6 +6,11 @@
 // responses can each always use a quarter, so that neither kind can shut the other out. A confined
 // user gets only a share of the capacity for calls, requests and watchers, over all its
 // connections.
+//
+// An encoding that watchers share counts once for each. Long lists and large JSON events are
+// encoded as the client reads them, and the rows of a long range count only while its client stalls
+// after a compaction. A client that keeps up still receives up to 16 KiB while the budget is full.
+// A gzip request counts with its compressed size while it is queued.
 
 import type { Duplex } from 'node:stream'
 import { systemTimers, type TimerHandle, type Timers } from '../../../../lib/clock.ts'

@@ -2,6 +2,9 @@
 // the directory. It is written at the first start and when the identity changes, and is replaced
 // atomically, so that a crash leaves either the old or the new file. It is JSON so that people can
 // read it, with a checksum to detect damage.
+//
+// That checksum is the SHA-256 of the preceding fields as compact JSON: formatVersion, clusterId,
+// memberId, name, incarnation, token and initialCluster.
 
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'

@@ -11,6 +11,10 @@
 //    24 payload: [hard state] [snapshot] entry count, length-prefixed entries, zero padding
 //
 // Both checksums are CRC-32, seeded with the segment's salt and the record's offset.
+//
+// Hard state, snapshot and entries are length-prefixed messages of member/proto/raft.proto, and
+// lengths and counts are varints. An entry with an existing index truncates the log there. A
+// snapshot restarts the log after it, and its file is already durable.
 
 import { Buffer } from 'node:buffer'
 import { crc32 } from 'node:zlib'

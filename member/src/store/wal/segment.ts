@@ -1,7 +1,29 @@
 // Encodes and decodes the three pages that precede a segment's records. Page 0 identifies the
 // segment and records the log's state when the segment began. It is fsynced before the file gets
 // its name, and never changes. Pages 1 and 2 hold one mark each and are written alternately, so
-// that a torn mark damages neither the other mark nor page 0. docs/storage.md has the byte layouts.
+// that a torn mark damages neither the other mark nor page 0.
+//
+// Numbers are little-endian. A segment has at most 1 GiB, so that offsets fit in 32 bits. Page 0
+// is:
+//
+//       0 "RbrftWAL"
+//       8 u32 format version, 1
+//      12 u32 flags: 1 has hard state, 2 has a vote, 4 reused file
+//      16 u64 sequence, u64 cluster ID, u64 member ID
+//      40 u32 salt
+//      44 u32 end offset of the previous segment's records, or 0
+//      48 u64 last log index when the segment began, u64 its term
+//      64 hard state: u64 term, u64 commit, u64 vote
+//    4092 u32 CRC-32 (zlib's) of the preceding bytes
+//
+// Mark N starts page 1 + N % 2, and the highest valid one is used:
+//
+//       0 "MARK"
+//       4 u32 1 if the log continues in the next segment, otherwise 0
+//       8 u64 segment sequence
+//      16 u32 mark number
+//      20 u32 offset up to which the segment is durable
+//      28 u32 CRC-32 of the preceding bytes, with the salt as its initial value
 
 import { Buffer } from 'node:buffer'
 import { crc32 } from 'node:zlib'

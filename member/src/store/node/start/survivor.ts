@@ -5,6 +5,9 @@
 // The new state is written beside the old data, and then `recovering.json` is written. Before that
 // point nothing has changed. After it, every start finishes the exchange, whatever the membership
 // file says.
+//
+// The exchange removes the log and the old snapshots, copies the staged snapshot to `snap/`, starts
+// an empty log, renames `recovering.json` to `member.json`, and empties `recovering.staged/`.
 
 import { join } from 'node:path'
 import { invariant } from '../../../../../lib/assert.ts'

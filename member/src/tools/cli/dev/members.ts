@@ -14,15 +14,24 @@ import { type LogLine, parseLogLine } from '../output/log-line.ts'
 const LIFELINE_FD = 3
 
 /**
- * A member's process gets these flags here, in the launcher and in the image. docs/memory.md
- * says what each is for.
+ * A member's process gets these flags here, in the launcher and in the image.
  */
 export const NODE_FLAGS = [
+  // Requests finish before their objects reach the old generation. This takes about 10 MB more
+  // under load than the operator's value, 2.
   '--max-semi-space-size=8',
+  // One thread collects the young generation without waking others.
   '--no-parallel-scavenge',
+  // V8 does not start allocating requests in the old generation after a burst.
   '--no-allocation-site-pretenuring',
+  // The old generation is collected when it has doubled instead of quadrupled, which takes more CPU.
   '--heap-growing-percent=100',
+  // Buffers do not trigger a full collection every 20 MB. Unused ones stay longer, so this needs
+  // the next flag.
   '--external-memory-accounted-in-global-limit',
+  // The member collects after a nearly idle minute (five seconds the first time), and above 70% of
+  // its memory limit. It also does after growing by 256 MiB or an eighth, whichever is more, unless
+  // JavaScript objects exceed 128 MiB and would make the pause long.
   '--expose-gc',
 ] as const
 
