@@ -1,6 +1,13 @@
 // Assembles the REST API as a Fastify application: the HTTP server with its bounds, the hooks, the
 // error handlers and the route plugins. Every refusal is a problem document, including those of
 // the HTTP parser. The caller listens, or hands connections to `app.server`.
+//
+// It replaces four of Fastify's defaults:
+//  - Routes decode their paths, because keys are bytes and the router would reject `%FF`.
+//  - Queries are not parsed as forms, because a `+` in a prefix is a plus sign.
+//  - The plugin picks the body parser, because `curl -d` labels JSON as a form, and all bodies
+//    share one memory budget.
+//  - TypeBox compiles the schemas in 55 ms of CPU time, where Ajv and fast-json-stringify take 140.
 
 import type { Socket } from 'node:net'
 import { type FastifyInstance, fastify } from 'fastify'
