@@ -39,6 +39,24 @@ const BUILTINS_WITHOUT_REQUIRE: Plugin = {
   }),
 }
 
+const EXPORT_GETTER =
+  /(?<=^Object\.defineProperty\(exports, .*\s+enumerable: true,\s+)get: function ?\(\) \{(\s+)return ([\w$]+);(\s+)\}/gm
+const CONSTANT = /^(?:(?:async )?function\*?|const|var(?= [\w$]+ = class\b)) ([\w$]+)/gm
+
+/**
+ * Rolldown gives each export of a shared chunk a getter, through which V8 cannot inline a call.
+ * Functions, classes and constants never change, so they become values. This moves no line either.
+ */
+const EXPORTS_AS_VALUES: Plugin = {
+  name: 'exports-as-values',
+  renderChunk(code) {
+    const constants = new Set(Array.from(code.matchAll(CONSTANT), ([, name]) => name))
+    const toValue = (getter: string, before: string, name: string, after: string): string =>
+      constants.has(name) ? `value:${before}${name}${after}` : getter
+    return { code: code.replaceAll(EXPORT_GETTER, toValue), map: null }
+  },
+}
+
 /** A program's bundler follows a plain `require`, which the sources cannot use as ES modules. */
 const VISIBLE_PEERS: Plugin = {
   name: 'visible-peers',
@@ -67,7 +85,7 @@ export async function writeBundle(
     },
     platform: 'node',
     external: EXTERNAL,
-    plugins: [BUILTINS_WITHOUT_REQUIRE, VISIBLE_PEERS, ...plugins],
+    plugins: [BUILTINS_WITHOUT_REQUIRE, EXPORTS_AS_VALUES, VISIBLE_PEERS, ...plugins],
     tsconfig: false,
     checks: { ineffectiveDynamicImport: false },
     transform: {
