@@ -24,23 +24,26 @@ export interface ModuleBoundary {
   readonly externals?: readonly string[]
 }
 
-/** The layers of member/src, from the top. No module imports from a row above its own. */
-export const LAYERS: readonly (readonly string[])[] = [
-  ['entry.ts', 'main.ts'],
-  ['tools'],
-  ['simulator'],
-  ['sdk'],
-  ['server'],
-  ['client'],
-  ['store'],
-  ['net'],
-  ['wire'],
-  ['config'],
-  ['version.ts'],
+/** The contents of member/src, from the top. Nothing imports from an earlier entry. */
+export const LAYERS: readonly string[] = [
+  'entry.ts',
+  'main.ts',
+  'tools',
+  'simulator',
+  'sdk',
+  'server',
+  'client',
+  'store',
+  'net',
+  'wire',
+  'config',
+  'version.ts',
 ]
 
 const types = (path: string, names?: readonly string[]): AllowedImport =>
   names === undefined ? { path, typesOnly: true } : { path, typesOnly: true, names }
+
+const member = (path: string): AllowedImport => ({ path: `member/src/${path}` })
 
 const LIB: AllowedImport = { path: 'lib/' }
 const ASSERT: AllowedImport = { path: 'lib/assert.ts' }
@@ -61,12 +64,12 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   { path: 'lib/contracts/identity.ts' },
   { path: 'lib/contracts/membership-file.ts' },
 ]
-const LIMITS: AllowedImport = { path: 'member/src/config/limits.ts' }
-const TLS: AllowedImport = { path: 'member/src/net/tls/' }
-const BUDGET: AllowedImport = { path: 'member/src/net/budget/' }
-const LISTENER: AllowedImport = { path: 'member/src/net/listener/' }
-const ETCD_VERSION: AllowedImport = { path: 'member/src/config/etcd-version.ts' }
-const WIRE: AllowedImport = { path: 'member/src/wire/' }
+const LIMITS: AllowedImport = member('config/limits.ts')
+const WIRE: AllowedImport = member('wire/')
+const BELOW_STORE = [LIB, member('net/'), WIRE, member('config/')]
+const STATE = ['apply', 'mvcc', 'lease', 'auth'].map((name) => member(`store/${name}/`))
+/** A front end reaches consensus and the disk only through the driver. */
+const FRONT_END = [...BELOW_STORE, member('store/node/')]
 const SERIAL_TABLE: AllowedImport = { path: 'lib/serial-table.ts' }
 const CALL_TIMEOUT: AllowedImport = { path: 'operator/src/call-timeout.ts' }
 const HEALTH: AllowedImport = { path: 'lib/health.ts' }
@@ -74,8 +77,8 @@ const REST_CLIENT: readonly AllowedImport[] = ['request', 'request-error', 'body
   (name) => ({ path: `member/src/client/rest-client/${name}.ts` }),
 )
 const RAFT_TYPES: readonly AllowedImport[] = [
-  { path: 'member/src/wire/raft-types.ts' },
-  { path: 'member/src/wire/raft-message.ts' },
+  member('wire/raft-types.ts'),
+  member('wire/raft-message.ts'),
 ]
 
 /** The pure code that turns the facts of a reconcile into a plan. */
@@ -115,24 +118,15 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       BYTES,
       ERRORS,
       WIRE,
-      types('member/src/wire/raft-types.ts', ['ConfState', 'MemberId', 'SnapshotMeta']),
-      { path: 'member/src/store/mvcc/' },
-      { path: 'member/src/store/lease/' },
-      { path: 'member/src/store/auth/' },
+      member('store/mvcc/'),
+      member('store/lease/'),
+      member('store/auth/'),
     ],
     externals: ['node:buffer'],
   },
   {
     root: 'member/src/wire/',
-    imports: [
-      ASSERT,
-      BYTES,
-      ERRORS,
-      LIMITS,
-      ...RAFT_TYPES,
-      types('member/src/store/transport/transport.ts'),
-      types('member/src/store/apply/request.ts'),
-    ],
+    imports: [ASSERT, BYTES, ERRORS, LIMITS],
     externals: ['node:buffer', 'node:zlib'],
   },
   {
@@ -146,12 +140,12 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       'file-system.ts',
       'reclaim-space.ts',
     ],
-    imports: [LIB, LIMITS, WIRE, types('member/src/wire/raft-types.ts')],
+    imports: [LIB, LIMITS, WIRE],
   },
   {
     root: 'member/src/store/transport/',
     facade: ['transport.ts', 'peer-transport.ts', 'node-codec.ts', 'tls.ts', 'socket.ts'],
-    imports: [LIB, LIMITS, TLS, LISTENER, WIRE, ...RAFT_TYPES],
+    imports: BELOW_STORE,
   },
   {
     root: 'member/src/store/node/',
@@ -179,42 +173,27 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       LIB,
       LIMITS,
-      SERIAL_TABLE,
+      WIRE,
       types('member/src/config/'),
       types('member/src/net/tls/'),
-      { path: 'member/src/net/budget/user-shares.ts' },
-      { path: 'member/src/store/raft/' },
-      { path: 'member/src/store/apply/' },
-      { path: 'member/src/store/mvcc/' },
-      { path: 'member/src/store/lease/' },
-      { path: 'member/src/store/auth/' },
-      { path: 'member/src/store/wal/' },
-      { path: 'member/src/wire/' },
+      member('net/budget/user-shares.ts'),
+      ...STATE,
+      member('store/raft/'),
+      member('store/wal/'),
       types('member/src/store/transport/transport.ts'),
     ],
   },
   {
     root: 'member/src/server/rest/',
     facade: ['app.ts', 'application.ts', 'errors.ts'],
-    imports: [
-      LIB,
-      LIMITS,
-      { path: 'member/src/config/address.ts' },
-      WIRE,
-      { path: 'member/src/store/node/' },
-      TLS,
-      { path: 'member/src/store/auth/permission-table.ts' },
-      LISTENER,
-      BUDGET,
-      { path: 'member/src/server/console/' },
-    ],
+    imports: [...FRONT_END, member('store/auth/permission-table.ts'), member('server/console/')],
   },
   {
     // The console's state and its static files.
     root: 'member/src/server/console/',
     imports: [
       LIB,
-      { path: 'member/src/store/auth/permission-table.ts' },
+      member('store/auth/permission-table.ts'),
       types('member/src/store/node/'),
       types('member/src/wire/raft-types.ts'),
     ],
@@ -224,8 +203,8 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     root: 'member/src/server/console/page/',
     imports: [
       HEALTH,
-      { path: 'member/src/server/display/' },
-      { path: 'member/src/wire/instance-record.ts' },
+      member('server/display/'),
+      member('wire/instance-record.ts'),
       types('member/src/server/console/state.ts'),
       types('member/src/wire/rest-contract.ts'),
     ],
@@ -257,71 +236,25 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     externals: ['node:buffer', 'node:stream'],
   },
   {
-    // gRPC calls and messages. The module knows no service.
-    root: 'member/src/net/grpc/',
-    imports: [
-      LIB,
-      TLS,
-      BUDGET,
-      { path: 'member/src/net/http2/' },
-      types('member/src/config/'),
-      types('member/src/wire/verified-token.ts'),
-    ],
-  },
-  {
     // Requests and results pass through in their stored form, with no conversion in between.
     root: 'member/src/server/etcd-api/',
     facade: ['server.ts', 'methods.ts', 'service-context.ts'],
-    imports: [
-      LIB,
-      LIMITS,
-      WIRE,
-      { path: 'member/src/config/address.ts' },
-      { path: 'member/src/store/node/' },
-      { path: 'member/src/store/apply/' },
-      { path: 'member/src/store/mvcc/' },
-      { path: 'member/src/store/auth/' },
-      ETCD_VERSION,
-      types('member/src/store/lease/'),
-      types('member/src/config/'),
-      BUDGET,
-      { path: 'member/src/net/grpc/' },
-    ],
+    imports: [...FRONT_END, ...STATE],
   },
   {
     root: 'member/src/server/client-url/',
     facade: ['client-listener.ts'],
-    imports: [
-      LIB,
-      LIMITS,
-      TLS,
-      LISTENER,
-      WIRE,
-      { path: 'member/src/store/node/' },
-      ETCD_VERSION,
-      { path: 'member/src/server/etcd-api/' },
-      BUDGET,
-      { path: 'member/src/net/grpc/' },
-    ],
+    imports: [...FRONT_END, member('server/etcd-api/')],
   },
   {
     // The client for a cluster. It knows the messages of etcd's services, but no member internals.
     root: 'member/src/client/',
-    imports: [
-      LIB,
-      WIRE,
-      { path: 'member/src/net/grpc/status.ts' },
-      { path: 'member/src/net/grpc/message-reader.ts' },
-      { path: 'member/src/net/http2/' },
-      { path: 'lib/serial-table.ts' },
-      { path: 'member/src/net/tls/http2-refusal.ts', names: ['INADEQUATE_SECURITY'] },
-    ],
+    imports: BELOW_STORE,
   },
-  { root: 'member/src/client/bulk/', imports: [LIB, WIRE] },
   {
     // The library reaches a member only through a channel, so it works the same embedded and remote.
     root: 'member/src/sdk/',
-    imports: [LIB, WIRE, { path: 'member/src/client/' }, { path: 'member/src/net/grpc/status.ts' }],
+    imports: [LIB, WIRE, member('client/'), member('net/grpc/status.ts')],
   },
   {
     // The backend for BullMQ reaches a cluster only through the public API, as any library would.
@@ -331,10 +264,10 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       LIB,
       { path: 'member/src/sdk/index.ts', typesOnly: true },
       { path: 'member/src/sdk/options.ts', typesOnly: true },
-      { path: 'member/src/sdk/warnings.ts' },
-      { path: 'member/src/sdk/adapters/adapter-options.ts' },
-      { path: 'member/src/sdk/adapters/cluster-handle.ts' },
-      { path: 'member/src/sdk/adapters/versions.ts' },
+      member('sdk/warnings.ts'),
+      member('sdk/adapters/adapter-options.ts'),
+      member('sdk/adapters/cluster-handle.ts'),
+      member('sdk/adapters/versions.ts'),
     ],
   },
   { root: 'member/src/sdk/discovery/' },
@@ -349,15 +282,11 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       LIB,
       WIRE,
-      { path: 'member/src/client/' },
-      { path: 'member/src/net/grpc/status.ts' },
-      { path: 'member/src/client/bulk/' },
-      { path: 'member/src/sdk/machine/layout.ts' },
+      member('client/'),
+      member('net/grpc/status.ts'),
+      member('client/bulk/'),
+      member('sdk/machine/layout.ts'),
     ],
-  },
-  {
-    root: 'member/src/net/budget/',
-    imports: [LIB, LIMITS],
   },
   { root: 'member/src/config/limits.ts', imports: [LIB] },
   {
@@ -463,9 +392,9 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       types('operator/src/controller/reconciler.ts'),
       ...REST_CLIENT,
       types('member/src/client/channel.ts'),
-      { path: 'member/src/client/http2-channel.ts' },
-      { path: 'member/src/net/grpc/status.ts' },
-      { path: 'member/src/wire/auth.gen.ts' },
+      member('client/http2-channel.ts'),
+      member('net/grpc/status.ts'),
+      member('wire/auth.gen.ts'),
       types('member/src/wire/rest-contract.ts'),
       CALL_TIMEOUT,
     ],

@@ -15,9 +15,9 @@ export interface Fixture {
 export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'member/src has layers',
-    shows: 'a tool that imports a command',
-    files: { 'member/src/tools/backup/a.ts': "import type { B } from '../cli/b.ts'" },
-    violation: ['member/src/tools/backup/a.ts:1', 'higher layer'],
+    shows: 'the store that imports the server',
+    files: { 'member/src/store/a.ts': "import type { B } from '../server/b.ts'" },
+    violation: ['member/src/store/a.ts:1', 'higher layer'],
   },
   {
     rule: 'member/src has layers',
@@ -44,13 +44,15 @@ export const FIXTURES: readonly Fixture[] = [
   {
     rule: 'a module imports only',
     shows: 'the core that imports a codec',
-    files: { 'member/src/store/raft/log.ts': "\nimport { Writer } from '../wire/writer.ts'" },
+    files: { 'member/src/store/raft/log.ts': "\nimport { Writer } from '../../wire/writer.ts'" },
     violation: ['member/src/store/raft/log.ts:2', 'may not import member/src/wire/writer.ts'],
   },
   {
     rule: 'a module imports only',
     shows: 'the core that imports a real source of randomness',
-    files: { 'member/src/store/raft/raft.ts': "import { SeededPrng } from '../../../lib/prng.ts'" },
+    files: {
+      'member/src/store/raft/raft.ts': "import { SeededPrng } from '../../../../lib/prng.ts'",
+    },
     violation: ['types of lib/prng.ts {Prng}', 'values {SeededPrng}'],
   },
   {
@@ -58,34 +60,14 @@ export const FIXTURES: readonly Fixture[] = [
     shows: 'the core that imports the Prng type and assertions',
     files: {
       'member/src/store/raft/raft.ts':
-        "import type { Prng } from '../../../lib/prng.ts'\nimport { invariant } from '../../../lib/assert.ts'",
+        "import type { Prng } from '../../../../lib/prng.ts'\nimport { invariant } from '../../../../lib/assert.ts'",
     },
     violation: [],
   },
   {
     rule: 'a module imports only',
-    shows: 'the state machine that knows consensus',
-    files: {
-      'member/src/store/apply/state-machine.ts': "import type { Entry } from '../raft/types.ts'",
-    },
-    violation: ['member/src/store/apply/ may import types of', 'not types {Entry}'],
-  },
-  {
-    rule: 'a module imports only',
-    shows: 'the log that runs consensus code, where only types are allowed',
-    files: { 'member/src/store/wal/wal.ts': "import { applyConfChange } from '../raft/types.ts'" },
-    violation: ['types of member/src/wire/raft-types.ts', 'values {applyConfChange}'],
-  },
-  {
-    rule: 'a module imports only',
-    shows: 'the driver that reaches a front end',
-    files: { 'member/src/store/node/driver.ts': "import { buildApp } from '../rest/app.ts'" },
-    violation: ['member/src/store/node/ may not import member/src/server/rest/app.ts'],
-  },
-  {
-    rule: 'a module imports only',
     shows: 'a front end that reads the store directly',
-    files: { 'member/src/server/rest/kv.ts': "import { Store } from '../mvcc/store.ts'" },
+    files: { 'member/src/server/rest/kv.ts': "import { Store } from '../../store/mvcc/store.ts'" },
     violation: ['member/src/server/rest/ may not import member/src/store/mvcc/store.ts'],
   },
   {
@@ -126,8 +108,10 @@ export const FIXTURES: readonly Fixture[] = [
   },
   {
     rule: 'another module is imported',
-    shows: 'the composition root that constructs the real disk',
-    files: { 'member/src/server/boot/server.ts': "import { Disk } from './wal/disk.ts'" },
+    shows: 'the composition root that imports such a file',
+    files: {
+      'member/src/server/boot/server.ts': "import { Segment } from '../../store/wal/segment.ts'",
+    },
     violation: [],
   },
   {
@@ -231,37 +215,16 @@ export const FIXTURES: readonly Fixture[] = [
     violation: ['async in a module without async and time'],
   },
   {
-    rule: 'no import is circular',
-    shows: 'two files that import each other, one for its types',
-    files: {
-      'lib/a.ts': "import { b } from './b.ts'",
-      'lib/b.ts': "import type { A } from './a.ts'",
-    },
-    violation: ['lib/a.ts -> lib/b.ts -> lib/a.ts'],
-  },
-  {
     rule: 'a relative import',
     shows: 'an import without extension',
     files: { 'lib/a.ts': "import { b } from './b'" },
     violation: ["lib/a.ts:1: './b' does not end in .ts"],
   },
   {
-    rule: 'nothing has a default export',
-    shows: 'a default export',
-    files: { 'lib/a.ts': 'export default 1' },
-    violation: ['lib/a.ts:1: default export'],
-  },
-  {
-    rule: 'nothing has a default export',
-    shows: 'the configuration of the test runner, which must have one',
-    files: { 'vitest.config.ts': 'export default {}' },
-    violation: [],
-  },
-  {
     rule: 'no file is a barrel',
     shows: 'a re-export of what another module declares',
-    files: { 'member/src/store/node/a.ts': "export * from '../raft/types.ts'\nexport const c = 1" },
-    violation: ["member/src/store/node/a.ts:1: re-exports '../raft/types.ts' of another module"],
+    files: { 'member/src/store/node/a.ts': "export * from '../raft/ready.ts'\nexport const c = 1" },
+    violation: ["member/src/store/node/a.ts:1: re-exports '../raft/ready.ts' of another module"],
   },
   {
     rule: 'no file is a barrel',

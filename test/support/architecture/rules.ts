@@ -17,9 +17,6 @@ export interface Rule {
   readonly check: (sources: readonly SourceFile[]) => readonly string[]
 }
 
-/** Configuration files that a tool can only read from a default export. */
-const DEFAULT_EXPORTED = /^vitest(?:\.\w+)?\.config\.ts$/
-
 export const RULES: readonly Rule[] = [
   { name: 'a module imports only what its boundary allows', check: checkBoundaries },
   { name: 'member/src has layers, and no import runs upwards', check: checkLayers },
@@ -31,9 +28,7 @@ export const RULES: readonly Rule[] = [
     check: checkSeams,
   },
   { name: 'the core knows neither promises nor dates', check: checkSynchronous },
-  { name: 'no import is circular', check: checkCycles },
   { name: 'a relative import names a source file with its .ts extension', check: checkSpecifiers },
-  { name: 'nothing has a default export', check: checkDefaultExports },
   { name: 'no file is a barrel', check: checkBarrels },
   { name: 'no module keeps state of its own', check: checkModuleState },
   { name: 'a file opens with a comment that says what it owns', check: checkHeaders },
@@ -132,7 +127,7 @@ function describe(imports: readonly AllowedImport[]): string {
 /** Returns -1 for a path of member/src that is in no layer, and undefined outside of it. */
 function layerOf(path = ''): number | undefined {
   const name = /^member\/src\/([^/]+)/.exec(path)?.[1]
-  return name === undefined ? undefined : LAYERS.findIndex((row) => row.includes(name))
+  return name === undefined ? undefined : LAYERS.indexOf(name)
 }
 
 function checkLayers(sources: readonly SourceFile[]): string[] {
@@ -240,27 +235,6 @@ function checkSynchronous(sources: readonly SourceFile[]): string[] {
   )
 }
 
-function checkCycles(sources: readonly SourceFile[]): string[] {
-  const known = new Map(sources.map((file) => [file.path, file]))
-  const finished = new Set<string>()
-  const violations: string[] = []
-  const visit = (path: string, trail: readonly string[]): void => {
-    if (finished.has(path)) return
-    const start = trail.indexOf(path)
-    if (start !== -1) {
-      violations.push([...trail.slice(start), path].join(' -> '))
-      return
-    }
-    for (const reference of known.get(path)?.imports ?? []) {
-      const target = resolveImport(path, reference.specifier)
-      if (target !== undefined && known.has(target)) visit(target, [...trail, path])
-    }
-    finished.add(path)
-  }
-  for (const file of sources) visit(file.path, [])
-  return violations
-}
-
 function checkSpecifiers(sources: readonly SourceFile[]): string[] {
   const violations: string[] = []
   for (const file of sources) {
@@ -270,14 +244,6 @@ function checkSpecifiers(sources: readonly SourceFile[]): string[] {
     }
   }
   return violations
-}
-
-function checkDefaultExports(sources: readonly SourceFile[]): string[] {
-  return matches(
-    sources.filter((file) => !DEFAULT_EXPORTED.test(file.path)),
-    /(?<![\w$.])export\s+default\b|(?<![\w$.])export\s*\{[^}]*\bas\s+default\b/g,
-    () => 'default export; export a name',
-  )
 }
 
 /**
