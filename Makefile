@@ -325,7 +325,7 @@ bench: bundle ## compare with etcd and Redis, and write docs/benchmarks.md; ONLY
 	@exec $(LOCKED_NODE) test/bench/compare/main.ts --only='$(ONLY)' --pairs='$(PAIRS)' --seconds='$(SECONDS)'
 
 .PHONY: bench-parts
-bench-parts: bundle ## measure speed and memory of raftbase's parts and of the operator
+bench-parts: bundle ## measure the codecs, HTTP/2, the key space, a large store and the archive
 	@$(LOCKED_NODE) test/bench/run.ts
 
 .PHONY: sim

@@ -5,24 +5,7 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 
-const ALL = [
-  'wire',
-  'http2',
-  'apply',
-  'mvcc',
-  'wal',
-  'transport',
-  'cluster',
-  'rest',
-  'embedded',
-  'memory',
-  'snapshot',
-  'round-trip',
-  'save',
-  'large-store',
-  'archive',
-  'operator',
-]
+const ALL = ['wire', 'http2', 'mvcc', 'large-store', 'archive']
 
 const names = process.argv.length > 2 ? process.argv.slice(2) : ALL
 const unknown = names.filter((name) => !ALL.includes(name))

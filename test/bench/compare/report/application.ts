@@ -123,21 +123,6 @@ export function cpuTable(measured: readonly Measured[]): string {
   return markdownTable(['µs of CPU per call: event loop / all processes', ...TITLES], body)
 }
 
-function whereRedisIsAhead(measured: readonly Measured[]): string {
-  const items = measured.flatMap((each) => {
-    const leads = (['durable', 'plain'] as const).flatMap((redis) => {
-      const factors = OURS.flatMap((name) => {
-        const factor = rowsFor(each, redis, name)[0]?.ratio?.median ?? 0
-        const ours = name === 'connect' ? SIDE_TITLES[name] : 'an embedded member'
-        return factor > 1 ? `${formatNumber(factor)} times as fast as ${ours}` : []
-      })
-      return factors.length === 0 ? [] : `${SIDE_TITLES[redis]} is ${factors.join(' and ')}.`
-    })
-    return leads.length === 0 ? [] : `* **${titleOf(each)}.** ${leads.join(' ')}`
-  })
-  return items.length === 0 ? 'No row of the table has Redis ahead.' : items.join('\n')
-}
-
 export function applicationSection(measured: readonly Measured[]): string {
   const results = measured.map(({ result }) => result)
   return `## The library beside Redis
@@ -159,9 +144,7 @@ ${cpuTable(measured)}
 The first figure is the time that a call takes from the program's own event loop. The second includes its other threads and all
 servers, but not the sender of the HTTP requests or the processes that Redis forks to rewrite its log.
 
-### Where Redis is ahead
-
-${whereRedisIsAhead(measured)}
+### Why Redis is often ahead
 
 ${REASONS}
 

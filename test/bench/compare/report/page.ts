@@ -72,8 +72,8 @@ largest store.
 The \`app\` measures need only \`redis-server\` 7.2 or later, on the PATH or in \`REDIS_SERVER\`. conda-forge has a package of that
 name. Without it, the library is measured alone. \`app-jobs\` also uses \`postgres\` if it is on the PATH or in \`POSTGRES\`.
 
-\`make bench-parts\` measures individual parts, such as the log, the key space, peer links, an embedded member and the
-operator, and \`npx node test/bench/NAME.ts\` runs one of those benchmarks. The decisions on
+\`make bench-parts\` measures the codecs, HTTP/2, the key space, a large store and the archive,
+and \`npx node test/bench/NAME.ts\` runs one of those benchmarks. The decisions on
 [codecs](decisions/network.md#0006) and [HTTP/2](decisions/network.md#0050) compare those parts with libraries.`
 
 /** Returns the fewest snapshots that the leader saved during a write load, if there was one. */
@@ -94,8 +94,15 @@ function table(rows: readonly Row[]): string {
   return markdownTable(head, body)
 }
 
+/** In a noisy measure, the median of the ratios and the ratio of the medians may disagree. */
+function isEtcdAhead({ ratio, unit, medians: [ours = 0, theirs = 0] }: Row): boolean {
+  return (
+    ratio !== undefined && (ratio.median < 1 || (unit === '/s' ? ours < theirs : ours > theirs))
+  )
+}
+
 function whereEtcdIsAhead(rows: readonly Row[]): string {
-  const behind = rows.filter(({ ratio }) => ratio !== undefined && ratio.median < 1)
+  const behind = rows.filter(isEtcdAhead)
   if (behind.length === 0) return 'No row of the table has etcd ahead.'
   const items = behind.map((row) => {
     const [ours, theirs] = formatMedians(row)
