@@ -49,10 +49,10 @@ export function releaseNotes(release: Release): string {
 
 /** The package does not contain the manual, so its README links to the manual of its version. */
 export function packageReadme(readme: string, release: Release): string {
-  const install = `## Install\n\n${shell(npmInstall(release))}\n\n`
   return readme
     .replaceAll(/(?<=\]\()(?![a-z]+:|#)[^)\s]+/g, (path) => {
       return sourceUrl(release, path, /\.(?:png|svg)$/.test(path) ? 'raw' : 'blob')
     })
-    .replace(/^(?=## )/m, install)
+    .replace(/^npm install raftbase$/m, npmInstall(release))
+    .replace(/^Until the first release .*?\n\n/ms, '')
 }

@@ -1,5 +1,8 @@
 // Writes the code that the npm package and the image run: the bundle in DIST/bundle, and the two
-// small programs in DIST/member/src that start it. docs/runtimes.md explains the choices.
+// small programs in DIST/member/src that start it.
+// The bundle includes all but the peer dependencies, because loading them file by file is slow:
+// TypeBox alone takes 190 ms and 20 MB. It is CommonJS, because an ES module that imports node:http
+// also loads the fetch client, which costs over 10 MB.
 //
 //   node member/package/bundle.ts DIST
 

@@ -1,4 +1,4 @@
-// Runs the README's first sample as it says: three instances, of which the leading one is killed.
+// Runs the README's program as it says: three instances, of which the leading one is killed.
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -12,7 +12,8 @@ const NAMES = ['n1', 'n2', 'n3']
 test("one instance of the README's program leads, and another continues its count", async () => {
   const folder = mkdtempSync(join(tmpdir(), 'raftbase-readme-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
-  const [sample] = fencedBlocks(readFileSync(join(ROOT, 'README.md'), 'utf8'))
+  const blocks = fencedBlocks(readFileSync(join(ROOT, 'README.md'), 'utf8'))
+  const sample = blocks.find(({ language }) => language === 'js')
   writeFileSync(join(folder, 'main.mjs'), sample!.text)
   const dev = await DevRun.start(join(folder, 'main.mjs'))
   const countsOf = (name: string) => dev.printed(name, /count (\d+)/).map(([, n]) => Number(n))

@@ -40,7 +40,7 @@ test.runIf(canRunDocument('the commands of the README'))(
     const examples = examplesOf(rest)
     expect(examples.length).toBeGreaterThan(8)
 
-    const readmeCurls = blocksOf(readme, 'Try it')
+    const readmeCurls = blocksOf(readme, 'Run it from a clone')
       .flatMap((block) => block.split('\n'))
       .filter((line) => line.startsWith('curl'))
     expect(readmeCurls).toHaveLength(3)

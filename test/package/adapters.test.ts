@@ -1,12 +1,11 @@
 // Each adapter in a project that has only its library: it loads with `import` and `require`, and a
-// strict program that uses it has types. The samples of docs/adapters.md are such programs.
+// strict program that uses it has types.
 
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { MEMBER_ARGS_VARIABLE } from '../../lib/contracts/application.ts'
 import { ENTRIES } from '../../member/package/entries.ts'
-import { changedSamples, ROOT } from '../support/documents.ts'
+import { ROOT } from '../support/documents.ts'
 import { MANIFEST, portsFor, Project } from './project.ts'
 
 interface Usage {
@@ -18,18 +17,20 @@ interface Usage {
 
 /** Like most users, the project has another version than the one in the bundle. */
 const OTHER_FASTIFY = { fastify: '5.6.0' }
-const SAMPLES = changedSamples(readFileSync(join(ROOT, 'docs/adapters.md'), 'utf8'))
-
-function sampleWith(text: string): string {
-  return SAMPLES.find((sample) => sample.includes(text))!
-}
 
 const USAGES: readonly Usage[] = [
   {
     entries: ['raftbase/session'],
     libraries: ['express', 'express-session', '@types/express', '@types/express-session'],
-    program: `${sampleWith('openCluster')}
-      ${sampleWith("from 'express-session'")}
+    program: `
+      import express from 'express'
+      import session from 'express-session'
+      import { openCluster } from 'raftbase'
+      import { SessionStore } from 'raftbase/session'
+      const cluster = await openCluster()
+      const store = new SessionStore(cluster)
+      const secret = process.env.SESSION_SECRET!
+      const app = express().use(session({ store, secret, resave: false, saveUninitialized: false }))
       declare module 'express-session' { interface SessionData { text: string } }
       app.get('/:text', (req, res) => void res.send((req.session.text ??= req.params.text)))
       const server = app.listen(Number(process.env.PORT), '127.0.0.1', async () => {
@@ -45,11 +46,18 @@ const USAGES: readonly Usage[] = [
   {
     entries: ['raftbase/fastify', 'raftbase/session'],
     libraries: ['fastify', '@fastify/cookie', '@fastify/session'],
-    program: `${sampleWith("from 'raftbase/fastify'")}
+    program: `
+      import Fastify from 'fastify'
+      import { fastifyRaftbase } from 'raftbase/fastify'
       import cookie from '@fastify/cookie'
       import session from '@fastify/session'
       import { SessionStore } from 'raftbase/session'
-      ${sampleWith('app.register(session')}
+      const app = Fastify({ logger: true })
+      await app.register(fastifyRaftbase)
+      await app.register(cookie)
+      const store = new SessionStore(app.raftbase, { logger: app.log })
+      await app.register(session, { store, secret: process.env.SESSION_SECRET! })
+      app.get('/greeting', async () => (await app.raftbase.kv.get('greeting')).value)
       await app.raftbase.kv.put('greeting', 'served')
       console.log((await app.inject({ url: '/greeting' })).body)
       await app.close()`,
@@ -60,9 +68,11 @@ const USAGES: readonly Usage[] = [
     program: `
       import { createServer } from 'node:http'
       import { Server } from 'socket.io'
-      ${sampleWith('openCluster')}
+      import { openCluster } from 'raftbase'
+      import { createAdapter } from 'raftbase/socket.io'
+      const cluster = await openCluster()
       const io = new Server(createServer())
-      ${sampleWith('createAdapter')}
+      io.adapter(createAdapter(cluster))
       if ((await io.fetchSockets()).length === 0) console.log('served')
       await io.close()
       await cluster.close()`,

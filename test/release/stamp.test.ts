@@ -42,6 +42,7 @@ test('the package can be published, and its README has no relative link', () => 
   expect(manifest).not.toHaveProperty('private')
   const readme = files.get('README.md')
   expect(readme).toContain('\nnpm install raftbase@1.2.3\n')
+  expect(readme).not.toContain('make package')
   expect(readme).toContain(`](${repositoryUrl}/raw/v1.2.3/docs/images/console.png)`)
   expect(readme).not.toMatch(/\]\((?!https:|#)/)
 })

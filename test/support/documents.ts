@@ -35,13 +35,6 @@ export function fencedBlocks(
   })
 }
 
-/** Returns the code that each `diff` block of a document leaves once it is applied. */
-export function changedSamples(text: string): readonly string[] {
-  return fencedBlocks(text)
-    .filter((block) => block.language === 'diff')
-    .map((block) => block.text.replaceAll(/^(?:-.*\n|[+ ])/gm, ''))
-}
-
 /** The lines of a block that begin with `$ `, with what is printed below each. */
 export function examplesIn(block: string): readonly Example[] {
   const joined = block.replaceAll(/ \\\n +(?=-d)/g, ' ')

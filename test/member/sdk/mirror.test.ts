@@ -1,12 +1,8 @@
 // Tests mirrors on an in-memory member, whose time and connection the test controls.
 
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { compileFunction } from 'node:vm'
 import { expect, test } from 'vitest'
 import type { Entry, Keys, Mirror, MirrorOptions } from '../../../member/src/sdk/index.ts'
 import { startTestCluster } from '../../../member/src/sdk/testing/testing.ts'
-import { fencedBlocks, ROOT } from '../../support/documents.ts'
 import { ApplyingMember } from '../etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
@@ -187,17 +183,12 @@ test('a load ends with its timeout, its signal or the cluster', async () => {
   ])
 })
 
-test("keys expire with a test cluster's clock, and the manual's program prints what it says", async () => {
+test("keys expire with a test cluster's clock, and closing the cluster ends the updates", async () => {
   await using cluster = await startTestCluster()
   const mirror = await cluster.mirror({ prefix: 'f/' })
   await cluster.kv.put('f/a', 1, { ttlSeconds: 600 })
   await cluster.clock.advance(601_000)
   expect(mirror.size).toBe(0)
-  const { text } = fencedBlocks(readFileSync(join(ROOT, 'docs/mirrors.md'), 'utf8'))[0]!
-  const printed: string[] = []
-  const body = `return (async () => {\n${text.replace(/^import .*/, '')}\n})()`
-  const log = (value: unknown) => printed.push(String(value))
-  await compileFunction(body, ['openCluster', 'console'])(() => cluster, { log })
-  expect(printed).toEqual(text.match(/(?<=\/\/ ).*/g))
+  await cluster.close()
   expect(mirror.isCurrent).toBe(false)
 })
