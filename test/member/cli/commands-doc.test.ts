@@ -13,26 +13,12 @@ import {
 } from '../../../member/src/tools/cli/command.ts'
 import { COMMAND_TABLE } from '../../../member/src/tools/cli/commands.ts'
 import { helpText } from '../../../member/src/tools/etcd-command/help.ts'
+import { generatedPart, markdownTable } from '../../support/generated-part.ts'
 
 const ROOT = new URL('../../../', import.meta.url)
-const GENERATED_PART = /(?<=<!-- begin generated .*\n)[\s\S]*?(?=<!-- end generated -->)/
 
 function read(path: string): string {
   return readFileSync(new URL(path, ROOT), 'utf8')
-}
-
-function expectPage(path: string, page: string): void {
-  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(new URL(path, ROOT), page)
-  expect(read(path)).toBe(page)
-}
-
-function expectPart(path: string, part: string): void {
-  const page = read(path)
-  expect(page).toMatch(GENERATED_PART)
-  expectPage(
-    path,
-    page.replace(GENERATED_PART, () => `\n${part}\n\n`),
-  )
 }
 
 /** Turns the quotations and URLs of a help text into code, and escapes the rest. */
@@ -91,11 +77,14 @@ test('docs/commands.md has the help of every command (make generate writes it)',
     flagTable(COMMON_ROWS),
     ...COMMAND_TABLE.commands.flatMap(section),
   ]
-  expectPage('docs/commands.md', `${paragraphs.join('\n\n')}\n`)
+  const page = `${paragraphs.join('\n\n')}\n`
+  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(new URL('docs/commands.md', ROOT), page)
+  expect(read('docs/commands.md')).toBe(page)
 })
 
 test('docs/etcd-command.md has the help of raftbase etcd', () => {
-  expectPart('docs/etcd-command.md', `\`\`\`text\n${helpText()}\`\`\``)
+  const text = `\`\`\`text\n${helpText()}\`\`\``
+  expect(generatedPart({ page: 'etcd-command.md', name: 'help', text })).toBe(text)
 })
 
 test('docs/backup-command.md has the comment of each failure code', () => {
@@ -104,8 +93,8 @@ test('docs/backup-command.md has the comment of each failure code', () => {
   )
   const rows = [...codes].map(([, comment, code, isRetryable]) => {
     const cause = comment!.replaceAll(/\n +\*?/g, '').trim()
-    return `| \`${code}\` | ${isRetryable === 'true' ? 1 : 3} | ${cause} |`
+    return [`\`${code}\``, isRetryable === 'true' ? '1' : '3', cause]
   })
-  const head = ['| Code | Exit | Cause |', '| --- | --- | --- |']
-  expectPart('docs/backup-command.md', [...head, ...rows].join('\n'))
+  const text = markdownTable(['Code', 'Exit', 'Cause'], rows)
+  expect(generatedPart({ page: 'backup-command.md', name: 'failures', text })).toBe(text)
 })
