@@ -1,6 +1,7 @@
-# Default values. values.schema.json rejects unknown keys; docs/operator-install.md explains the options.
+# Default values. values.schema.json rejects unknown keys; make generate copies this file into docs/operator-install.md.
 
 # The number of operator replicas. One is the leader; the others keep warm caches and take over within 15 s.
+# Zero stops all reconciliation.
 replicaCount: 2
 
 image:
@@ -12,7 +13,7 @@ image:
   # Defaults to IfNotPresent, or to Never for the image that a checkout builds.
   pullPolicy: ""
 
-# The default image for members. Its tag is the RaftCluster's spec.version.
+# The default for spec.image.repository, the members' image. Its tag is the RaftCluster's spec.version.
 memberImage:
   repository: raftbase/member
 
@@ -21,7 +22,7 @@ imagePullSecrets: []
 
 crds:
   # Installs and upgrades the CRDs. An uninstall keeps them, and with them every RaftCluster and backup.
-  # Set to false for a second operator in the cluster, or when the CRDs come from somewhere else.
+  # Set to false for a second operator in the cluster, or when the CRDs come from the chart raftbase-crds.
   enabled: true
 
 rbac:
@@ -52,7 +53,7 @@ serviceAccount:
   annotations: {}
 
 admissionPolicies:
-  # Installs five ValidatingAdmissionPolicies. They enforce spec.deletionProtection, reject manual changes to the members'
+  # Installs the ValidatingAdmissionPolicies. They enforce spec.deletionProtection, reject manual changes to the members'
   # StatefulSets, and protect the volumes and configuration of existing clusters. They also restrict spec.pod and
   # spec.serviceAccount to users who may create pods.
   enabled: true
@@ -66,7 +67,7 @@ logLevel: info
 
 metrics:
   service:
-    # Creates a Service for /metrics, for a Prometheus that discovers Services.
+    # Creates a headless Service for /metrics, for a Prometheus that discovers Services.
     enabled: true
     port: 8080
     labels: {}
@@ -83,7 +84,7 @@ monitoring:
     # Creates a PrometheusRule. docs/alerts.md has a runbook for each alert.
     enabled: false
   dashboards:
-    # Creates two dashboard ConfigMaps: one for a single cluster and one for all clusters.
+    # Creates two dashboard ConfigMaps: one for a single cluster, and one for all clusters and the operator.
     enabled: false
     labels:
       grafana_dashboard: "1"
@@ -100,7 +101,8 @@ networkPolicy:
   # The API server's ports: that of its Service and that of its endpoints.
   apiServerPorts: [443, 6443]
   # In these namespaces, members accept peer traffic only from members, and client traffic only from pods with the label
-  # raftbase.io/client=true. With rbac.scope Namespaces, rbac.namespaces is used.
+  # raftbase.io/client=true. Archivers and client pods are protected there too.
+  # With rbac.scope Namespaces, rbac.namespaces is used.
   memberNamespaces: []
 
 podDisruptionBudget:
@@ -121,7 +123,8 @@ volumes: []
 volumeMounts: []
 initContainers: []
 sidecars: []
-# These are merged over the defaults, which meet the restricted Pod Security level.
+# These are merged over the defaults, which meet the restricted Pod Security level. The user comes from the image,
+# unless the platform assigns one.
 podSecurityContext: {}
 containerSecurityContext: {}
 
@@ -130,7 +133,8 @@ podAnnotations: {}
 nodeSelector: {}
 # These are added to the default tolerations, which evict an operator from an unreachable node after 30 s.
 tolerations: []
-# Each of these replaces its default, which prefers a separate node for each replica.
+# Each of these replaces its default, which prefers a separate node for each replica. With rbac.nodes, the replicas
+# spread out again after a drain.
 affinity: {}
 topologySpreadConstraints: []
 priorityClassName: ""

@@ -1,6 +1,5 @@
 // Checks that docs/operator.md documents exactly the existing fields, conditions, reasons, events
-// and phases, and has every anchor that a message links to. docs/operator-install.md must document
-// exactly the chart's values.
+// and phases, and has every anchor that a message links to.
 
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -47,15 +46,6 @@ function leaves(schema: Schema, path: readonly string[] = []): readonly string[]
   // The fields below these are those of a pod, which Kubernetes documents.
   if (fields.length === 0 || /securityContext$/i.test(path.join('.'))) return [path.join('.')]
   return fields.flatMap(([name, child]) => leaves(child, [...path, name]))
-}
-
-/** Returns the paths of a chart's leaf values. */
-function valuePaths(values: object, path: readonly string[] = []): readonly string[] {
-  return Object.entries(values).flatMap(([name, value]: [string, unknown]) => {
-    const own = [...path, name]
-    const isTree = typeof value === 'object' && value !== null && !Array.isArray(value)
-    return isTree && Object.keys(value).length > 0 ? valuePaths(value, own) : [own.join('.')]
-  })
 }
 
 describe('docs/operator.md', () => {
@@ -113,26 +103,3 @@ test('docs/metrics.md has each gate', () => {
     .flatMap(([gate]) => wordsIn(gate!))
   expect(documented).toEqual([...GATES])
 })
-
-test('docs/operator-install.md has each value of the chart', () => {
-  // In a row such as `image.repository`, `.tag`, a name that begins with a dot shares the first
-  // name's parent.
-  const documented = rowsOf(
-    'Values',
-    read('docs/operator-install.md').replaceAll('\n### ', '\n## '),
-  )
-    .slice(1)
-    .flatMap(([value]) => {
-      const words = wordsIn(value!)
-      const parent = words[0]?.replace(/\.\w+$/, '')
-      return words.map((word) => (word.startsWith('.') ? `${parent}${word}` : word))
-    })
-  const values = valuePaths(parse(read('charts/raftbase-operator/values.yaml')) as object)
-  expect(values.filter((path) => !documented.some((name) => covers(name, path)))).toEqual([])
-  expect(documented.filter((name) => !values.some((path) => covers(name, path)))).toEqual([])
-})
-
-/** True if `name` is the value at `path` or one of its parents. */
-function covers(name: string, path: string): boolean {
-  return path === name || path.startsWith(`${name}.`)
-}

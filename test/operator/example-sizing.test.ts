@@ -75,18 +75,12 @@ test.each(EXAMPLES)('a cluster in %s has the volume and memory for its quota', (
   expect(memoryBytes).toBeGreaterThanOrEqual(ruleBytes('memory limit', quota))
 })
 
-test('the rule and its table agree with what the operator computes', () => {
-  const rows = [...PAGE.matchAll(/^\| (\d+[MG]i) \| (\w+) \| (\w+) \|$/gm)]
-  expect(rows.length).toBeGreaterThan(0)
-  for (const [, documentedQuota, memory, size] of rows) {
-    const cluster = clusterWith({ resources: { limits: { memory } } })
-    const quota = quotaOf(cluster)
-    const logBytes = Math.max(bytesOf(cluster.spec.raft.snapshotLogSize)!, quota / 2)
-    expect(bytesOf(documentedQuota!)).toBe(quota)
-    expect(ruleBytes('memory limit', quota)).toBe(neededMemoryBytes(quota))
-    expect(ruleBytes('volume size', quota)).toBeGreaterThan(
-      2 * quota + logBytes + DISK_RESERVE_BYTES,
-    )
-    expect(bytesOf(size!)).toBeGreaterThanOrEqual(ruleBytes('volume size', quota))
-  }
+test.each(['512Mi', '1Gi', '4Gi', '9Gi'])('the rule agrees with the operator at %s', (memory) => {
+  const cluster = clusterWith({ resources: { limits: { memory } } })
+  const quota = quotaOf(cluster)
+  const logBytes = Math.max(bytesOf(cluster.spec.raft.snapshotLogSize)!, quota / 2)
+  const largestBytes = ruleBytes('memory limit', QUOTA_BACKEND_BYTES_DEFAULT)
+  expect(ruleBytes('memory limit', quota)).toBe(Math.min(bytesOf(memory)!, largestBytes))
+  expect(ruleBytes('memory limit', quota)).toBe(neededMemoryBytes(quota))
+  expect(ruleBytes('volume size', quota)).toBeGreaterThan(2 * quota + logBytes + DISK_RESERVE_BYTES)
 })

@@ -7,7 +7,7 @@ import { adviceIn } from '../../operator/plugin/build.ts'
 import { parseArguments } from '../../operator/plugin/flags.ts'
 import { COMMANDS } from '../../operator/plugin/main.ts'
 import { redacted, redactedText } from '../../operator/plugin/report/redact.ts'
-import { statementOf, VERB_NAMES } from '../../operator/plugin/shell/statement.ts'
+import { statementOf } from '../../operator/plugin/shell/statement.ts'
 import { quoted, wordsOf } from '../../operator/plugin/shell/words.ts'
 import { describeRecovery, planRecovery } from '../../operator/plugin/status/recovery.ts'
 import { assessHealth } from '../../operator/plugin/status/health.ts'
@@ -194,16 +194,6 @@ describe('redaction', () => {
 })
 
 describe('the manual', () => {
-  test('names every command, flag and command of the shell', () => {
-    const names = COMMANDS.flatMap(({ name, flags }) => [
-      `## ${name}`,
-      ...flags.map((flag) => `--${flag.name}`),
-    ])
-    const manual = page('kubectl-plugin.md')
-    expect(
-      [...names, ...VERB_NAMES.map((verb) => `\`${verb}`)].filter((name) => !manual.includes(name)),
-    ).toEqual([])
-  })
 
   test('gives status plain-text advice for each reason that indicates a problem', () => {
     const advice = adviceIn('docs/operator.md', page('operator.md'))

@@ -96,6 +96,7 @@ be running. A toleration in the values for the same taint takes precedence.
 
 {{/* Certificates are stored in Secrets. The operator accesses them by name and never lists them. */}}
 {{- define "operator.secretRules" -}}
+{{/* The operator manages certificates and passwords by name (`rbac.secrets`). */ -}}
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch]
@@ -103,9 +104,11 @@ be running. A toleration in the values for the same taint takes precedence.
 
 {{/* The rules for requesting certificates from cert-manager. Reading ClusterIssuers needs cluster-wide permissions. */}}
 {{- define "operator.certManagerRules" -}}
+{{/* The operator requests CAs (`rbac.certManager`). */ -}}
 - apiGroups: [cert-manager.io]
   resources: [certificates]
   verbs: [get, list, create, patch, delete]
+{{/* The operator reports the errors of issuers (`rbac.certManager`; clusterissuers only with scope `Cluster`). */ -}}
 - apiGroups: [cert-manager.io]
   resources: [issuers{{ if eq .Values.rbac.scope "Cluster" }}, clusterissuers{{ end }}]
   verbs: [get]
@@ -116,42 +119,54 @@ be running. A toleration in the values for the same taint takes precedence.
 {{- and .Values.rbac.nodes (eq .Values.rbac.scope "Cluster") -}}
 {{- end -}}
 
-{{/* The operator's permissions in a namespace that it watches. docs/operator-install.md gives the reason for each. */}}
+{{/* The operator's permissions in a namespace that it watches. make generate lists them in docs/operator-install.md. */}}
 {{- define "operator.rules" -}}
+{{/* The operator reads specs and sets its finalizer. */ -}}
 - apiGroups: [raftbase.io]
   resources: [raftclusters]
   verbs: [get, list, watch, patch]
+{{/* The operator writes the status and owns child objects. */ -}}
 - apiGroups: [raftbase.io]
   resources: [raftclusters/status, raftclusters/finalizers]
   verbs: [get, patch, update]
+{{/* The operator creates and expires backups. */ -}}
 - apiGroups: [raftbase.io]
   resources: [raftbackups]
   verbs: [get, list, watch, create, patch, delete]
+{{/* The operator reads schedules. */ -}}
 - apiGroups: [raftbase.io]
   resources: [raftbackupschedules]
   verbs: [get, list, watch]
+{{/* The operator writes the status and owns Jobs. */ -}}
 - apiGroups: [raftbase.io]
   resources: [raftbackups/status, raftbackups/finalizers, raftbackupschedules/status]
   verbs: [get, patch, update]
+{{/* The operator takes, discards and restores backups. */ -}}
 - apiGroups: [batch]
   resources: [jobs]
   verbs: [get, list, watch, create, delete]
+{{/* The operator runs the members. */ -}}
 - apiGroups: [apps]
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]
+{{/* The operator runs the archiver and an application's client pods. */ -}}
 - apiGroups: [apps]
   resources: [deployments]
   verbs: [get, create, patch, delete]
+{{/* The operator labels and restarts members. */ -}}
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, patch, delete]
+{{/* The operator manages each cluster's objects. */ -}}
 - apiGroups: [""]
   resources: [services, configmaps, serviceaccounts]
   verbs: [get, list, watch, create, patch, delete]
+{{/* The operator restores, expands and deletes volumes. */ -}}
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, create, patch, delete]
 {{- if eq .Values.rbac.scope "Cluster" }}
+{{/* The operator checks a class (only with scope `Cluster`). */ -}}
 - apiGroups: [storage.k8s.io]
   resources: [storageclasses]
   verbs: [get, list]
@@ -163,23 +178,29 @@ be running. A toleration in the values for the same taint takes precedence.
 {{ include "operator.certManagerRules" . }}
 {{- end }}
 {{- if .Values.rbac.monitoring }}
+{{/* The operator provides `spec.monitoring` (`rbac.monitoring`). */ -}}
 - apiGroups: [monitoring.coreos.com]
   resources: [podmonitors, prometheusrules]
   verbs: [get, list, create, patch, delete]
 {{- end }}
+{{/* The operator protects the quorum during node drains. */ -}}
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch, delete]
+{{/* The operator records events and diagnoses pods that do not start. */ -}}
 - apiGroups: [events.k8s.io, ""]
   resources: [events]
   verbs: [list, create, patch]
+{{/* The operator detects termination and reads OpenShift's ID ranges. */ -}}
 - apiGroups: [""]
   resources: [namespaces]
   verbs: [get]
 {{- if eq (include "operator.readsNodes" .) "true" }}
+{{/* The operator detects failed nodes and spreads its replicas (scope `Cluster` and `rbac.nodes`). */ -}}
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get, list]
+{{/* The operator detects volumes that were lost with their node (scope `Cluster` and `rbac.nodes`). */ -}}
 - apiGroups: [""]
   resources: [persistentvolumes]
   verbs: [get]
