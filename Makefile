@@ -270,6 +270,7 @@ generate: $(INSTALLED) ## regenerate codecs, alerts, the OpenAPI document, the s
 	@$(LOCKED_NODE) member/package/reference.ts
 	@UPDATE_GOLDEN=1 vitest run test/member/rest/openapi.test.ts test/member/config/settings-doc.test.ts test/member/cli/commands-doc.test.ts
 	@UPDATE_GOLDEN=1 vitest run test/member/rest/routes-doc.test.ts test/docs.test.ts
+	@UPDATE_GOLDEN=1 vitest run test/operator/generated-docs.test.ts
 
 .PHONY: version
 version: $(INSTALLED) ## copy the version of package.json to the sources, charts, examples and manual

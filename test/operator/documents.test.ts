@@ -1,16 +1,13 @@
-// Checks that docs/operator.md documents exactly the existing fields, conditions, reasons, events
+// Checks that docs/operator.md documents exactly the existing conditions, reasons, events
 // and phases, and has every anchor that a message links to.
 
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
-import { parse } from 'yaml'
 import { CONDITION_REASONS } from '../../operator/src/api/conditions.ts'
 import { EVENT_REASONS } from '../../operator/src/api/event-reasons.ts'
 import { GATES } from '../../operator/src/api/gates.ts'
 import { manualLinkFor } from '../../operator/src/api/manual-links.ts'
 import { PHASES } from '../../operator/src/api/raft-cluster.ts'
-
-type Schema = Readonly<{ properties?: Record<string, Schema> }>
 
 function read(path: string): string {
   return readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
@@ -40,26 +37,7 @@ function byLetters(left: string, right: string): number {
   return left.toLowerCase() < right.toLowerCase() ? -1 : 1
 }
 
-/** Returns the paths of a schema's leaf fields. */
-function leaves(schema: Schema, path: readonly string[] = []): readonly string[] {
-  const fields = Object.entries(schema.properties ?? {})
-  // The fields below these are those of a pod, which Kubernetes documents.
-  if (fields.length === 0 || /securityContext$/i.test(path.join('.'))) return [path.join('.')]
-  return fields.flatMap(([name, child]) => leaves(child, [...path, name]))
-}
-
 describe('docs/operator.md', () => {
-  test('has each field of the spec', () => {
-    const crd = parse(read('crds/raftclusters.yaml')) as {
-      spec: { versions: { schema: { openAPIV3Schema: Schema } }[] }
-    }
-    const schema = crd.spec.versions[0]!.schema.openAPIV3Schema.properties!['spec']!
-    const documented = rowsOf('Fields')
-      .slice(1)
-      .flatMap(([field]) => wordsIn(field!))
-    expect(documented.toSorted()).toEqual(leaves(schema).toSorted())
-  })
-
   test('has each condition', () => {
     const documented = rowsOf('Conditions')
       .slice(1)

@@ -78,9 +78,12 @@ function pluginParts(): Parts {
 
 function alertPart({ for: duration, labels, annotations }: Alert): readonly string[] {
   const text = `${annotations.summary}. ${annotations.description}`
-    .replaceAll('{{ $labels.namespace }}/', '')
-    .replaceAll('raftbase_cluster', 'name')
-    .replaceAll(/\{\{ \$(?:labels\.)?(\w+).*?\}\}/g, (_, name: string) => name.toUpperCase())
+    .split(/(?<=\.) /)
+    // A sentence about the measured value makes sense only in an alert that fires.
+    .filter((sentence) => !sentence.includes('$value'))
+    .join(' ')
+    .replaceAll(/\{\{ \$labels\.namespace \}\}\/\{\{.*?\}\}/g, 'NAME')
+    .replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, '*$1*')
   return [`> **${labels.severity}, after ${duration}:** ${text}`]
 }
 

@@ -194,7 +194,6 @@ describe('redaction', () => {
 })
 
 describe('the manual', () => {
-
   test('gives status plain-text advice for each reason that indicates a problem', () => {
     const advice = adviceIn('docs/operator.md', page('operator.md'))
     const reasons = [...CONDITION_REASONS.Degraded, ...CONDITION_REASONS.RecoveryRequired]
