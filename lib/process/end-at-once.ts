@@ -4,7 +4,7 @@
 
 import { writeSync } from 'node:fs'
 
-import type { Timers } from '../clock.ts'
+import { pause, type Timers } from '../clock.ts'
 
 const STDERR_FD = 2
 /** A healthy disk finishes its pending work within this time. */
@@ -42,7 +42,7 @@ export function exitAtOnce(code: number): never {
 export async function readyToExit(timers: Timers): Promise<void> {
   for (let waitedMs = 0; isPoolBusy(); waitedMs += POOL_POLL_MS) {
     if (waitedMs >= POOL_GRACE_MS) endAtOnce()
-    await new Promise<void>((resolve) => timers.after(POOL_POLL_MS, resolve))
+    await pause(timers, POOL_POLL_MS)
   }
 }
 

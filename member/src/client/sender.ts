@@ -1,7 +1,7 @@
 // Sends requests and retries them, so that an election or a failed member causes a delay and not an
 // error. A request that may have been applied is retried only if it is idempotent.
 
-import type { Clock, Timers } from '../../../lib/clock.ts'
+import { type Clock, pause, type Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { CODES } from '../net/grpc/status.ts'
@@ -72,16 +72,7 @@ export class Sender {
   }
 
   pause(delayMs: number, signal?: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const onEnd = (): void => {
-        timer.cancel()
-        signal?.removeEventListener('abort', onEnd)
-        resolve()
-      }
-      const timer = this.timers.after(delayMs, onEnd)
-      if (signal?.aborted === true) onEnd()
-      else signal?.addEventListener('abort', onEnd)
-    })
+    return pause(this.timers, delayMs, signal)
   }
 
   /** Returns the error for a read, or for a write that was certainly not applied. */

@@ -3,7 +3,7 @@
 // deadline passes. That is safe after a lost response, because changes are idempotent.
 
 import { defined } from '../../../../lib/defined.ts'
-import { systemClock, systemTimers } from '../../../../lib/clock.ts'
+import { pause, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { reasonOf } from '../../../../lib/net/connection-reason.ts'
 import type { Membership, Nodes, Problem } from '../../wire/rest-contract.ts'
 import { isRefused } from './connection-errors.ts'
@@ -162,7 +162,7 @@ export class ClusterClient {
   }
 
   async pause(): Promise<void> {
-    await new Promise<void>((resolve) => void systemTimers.after(PAUSE_MS, resolve))
+    await pause(systemTimers, PAUSE_MS)
   }
 
   close(): void {

@@ -3,7 +3,7 @@
 
 import type { Server } from 'node:https'
 import { parentPort, workerData } from 'node:worker_threads'
-import { systemClock, systemTimers } from '../../../../lib/clock.ts'
+import { pause, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { randomId, systemPrng } from '../../../../lib/prng.ts'
 import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
@@ -217,12 +217,7 @@ class InstanceHost {
   /** Resolves with false, and at once, when the program has closed. */
   async #pause(delayMs: number): Promise<boolean> {
     const { signal } = this.#closing
-    const { promise, resolve } = Promise.withResolvers<unknown>()
-    const timer = systemTimers.after(signal.aborted ? 0 : delayMs, () => resolve(undefined))
-    signal.addEventListener('abort', resolve)
-    await promise
-    signal.removeEventListener('abort', resolve)
-    timer.cancel()
+    await pause(systemTimers, delayMs, signal)
     return !signal.aborted
   }
 

@@ -1,7 +1,7 @@
 // A reload in PM2's cluster mode, or with node:cluster, starts the new process before it stops the
 // old one. The new member therefore has to wait for its ports and its data directory.
 
-import type { Clock, Timers } from '../../../../lib/clock.ts'
+import { type Clock, pause, type Timers } from '../../../../lib/clock.ts'
 import { hasCode } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 
@@ -31,7 +31,7 @@ export async function startAfterPredecessor<T>(
       const isTaken = hasCode(err, 'ADDRESS_IN_USE') || hasCode(err, 'DATA_DIR_LOCKED')
       if (!isTaken || clock.monotonicMs() >= deadlineMs) throw err
       if (attempt === 1) log.warn({ err, waitMs }, 'waiting for the previous process to stop')
-      await new Promise<void>((resolve) => timers.after(RETRY_MS, resolve))
+      await pause(timers, RETRY_MS)
       if (signal.aborted) throw err
     }
   }

@@ -2,7 +2,9 @@
 
 import { join } from 'node:path'
 import { MessageChannel, type MessagePort } from 'node:worker_threads'
+import { pause } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { quorumOf } from '../../../../lib/health.ts'
 import { type ClientDependencies, closedError } from '../../client/rpc-client.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import type { MemberLogger } from '../embed/logger.ts'
@@ -83,7 +85,7 @@ export class TestMembers {
   /** Throws SHUTTING_DOWN after `close`. */
   hasMajority(): boolean {
     if (this.#isClosed) throw closedError(undefined, 'the test cluster')
-    return this.#running.size > this.configs.length / 2
+    return this.#running.size >= quorumOf(this.configs.length)
   }
 
   /** It needs a majority. */
@@ -149,7 +151,7 @@ export class TestMembers {
           const message = `the member ${member.name} was not ready after ${READY_MS} ms: pass a logger to see why`
           throw new RaftbaseError('TIMEOUT', message)
         }
-        await new Promise<void>((resolve) => timers.after(POLL_MS, resolve))
+        await pause(timers, POLL_MS)
       }
     }
   }

@@ -1,6 +1,7 @@
 // Injects the faults of a plan, and ends them. For the liveness phase it makes a majority healthy
 // and connected, and leaves all other faults in place.
 
+import { quorumOf } from '../../../../lib/health.ts'
 import { type Prng, SeededPrng } from '../../../../lib/prng.ts'
 import type { Survival } from '../environment/memory-inode.ts'
 import type { SimCluster } from '../cluster.ts'
@@ -393,14 +394,14 @@ export class FaultInjector {
 /** Picks a random majority from the members whose disks are intact. */
 export function someMajority(
   members: readonly SimMember[],
-  quorumOf: number,
+  voterCount: number,
   prng: Prng,
 ): readonly SimMember[] {
   // A member that has never taken part may have to wait for one that is down.
   const whole = members.filter(
     (member) => !member.isDamaged && !member.isGone && member.hasTakenPart,
   )
-  const needed = Math.floor(quorumOf / 2) + 1
+  const needed = quorumOf(voterCount)
   const left = [...whole]
   const chosen: SimMember[] = []
   while (left.length > 0 && (chosen.length < needed || prng.next(4) === 0)) {

@@ -10,7 +10,7 @@ import { Buffer } from 'node:buffer'
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
-import { systemTimers, type Timers } from '../../../../lib/clock.ts'
+import { pause, systemTimers, type Timers } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { type DirectoryLock, type FileHandle, type FileSystem, LOCK_FILE } from './file-system.ts'
 
@@ -123,7 +123,7 @@ export class DiskFileSystem implements FileSystem {
         return await change()
       } catch (error) {
         if (retriesLeft === 0 || !hasSystemCode(error, WINDOWS_IN_USE)) throw error
-        await new Promise<void>((resolve) => this.#timers.after(WINDOWS_RETRY_MS, resolve))
+        await pause(this.#timers, WINDOWS_RETRY_MS)
       }
     }
   }

@@ -3,7 +3,7 @@
 // so the simulator runs this code unchanged.
 
 import type { ArchiveReport } from '../../../../lib/contracts/archive-report.ts'
-import type { Timers } from '../../../../lib/clock.ts'
+import { pause, type Timers } from '../../../../lib/clock.ts'
 import { defined } from '../../../../lib/defined.ts'
 import { BackupFailure, describeFailure, isFailure } from '../backup/failure.ts'
 import { checkFile } from './base-file.ts'
@@ -114,7 +114,7 @@ export class Archiver {
       retryMs = pauseMs === undefined ? Math.min(RETRY_MS_MAX[task], 2 * retryMs || 100) : 0
       // Bases, whether they succeed or not, load the cluster for half of the time at most.
       const restMs = task === 'base' ? clock.monotonicMs() - startMs : 0
-      await this.#sleep(Math.max(restMs, pauseMs ?? retryMs))
+      await pause(this.#options.timers, Math.max(restMs, pauseMs ?? retryMs), this.#stopping.signal)
     }
   }
 
@@ -187,7 +187,7 @@ export class Archiver {
     while (follower.headStoredAtMs <= capturedAtMs && clock.monotonicMs() < deadlineMs) {
       this.#stopping.signal.throwIfAborted()
       follower.hurry()
-      await this.#sleep(POLL_MS / 5)
+      await pause(this.#options.timers, POLL_MS / 5, this.#stopping.signal)
     }
     const isSame = follower.writer === writer && writer.name.startsWith(offer.head.lineage)
     if (isSame && follower.confirmedAtMs > capturedAtMs) return
@@ -282,20 +282,5 @@ export class Archiver {
 
   #clocksMs(): readonly number[] {
     return [this.#options.clock.wallMs(), this.#follower.seen!.head.timeMs]
-  }
-
-  /** Ends early when the archiver stops. */
-  #sleep(delayMs: number): Promise<void> {
-    const { signal } = this.#stopping
-    if (signal.aborted) return Promise.resolve()
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        timer.cancel()
-        signal.removeEventListener('abort', wake)
-        resolve()
-      }
-      const timer = this.#options.timers.after(delayMs, wake)
-      signal.addEventListener('abort', wake)
-    })
   }
 }

@@ -2,7 +2,7 @@
 
 import dns from 'node:dns/promises'
 import { existsSync, readFileSync } from 'node:fs'
-import { systemClock, systemTimers } from '../../../../lib/clock.ts'
+import { pause, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import type { Parsed } from '../../../../lib/config/typed-text.ts'
 
 export interface SrvTarget {
@@ -51,7 +51,7 @@ export async function retry<T>(
 }
 
 export function pauseBetweenQueries(): Promise<void> {
-  return new Promise((resolve) => void systemTimers.after(RETRY_MS, resolve))
+  return pause(systemTimers, RETRY_MS)
 }
 
 /** Unlike Go, Node.js applies no search domains to SRV queries. Pods rely on them. */

@@ -2,7 +2,7 @@
 // cluster responds, logs in if a user is given, and checks that every response comes from the same
 // cluster. Its errors name the side and the remedy.
 
-import { type Clock, systemClock, systemTimers } from '../../../../lib/clock.ts'
+import { type Clock, pause, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import type { Channel, StreamingCall, Listener } from '../../client/channel.ts'
@@ -143,7 +143,7 @@ export class Side {
   }
 
   async pause(delayMs: number): Promise<void> {
-    await new Promise<void>((resolve) => systemTimers.after(delayMs, resolve))
+    await pause(systemTimers, delayMs)
     this.#options.signal.throwIfAborted()
   }
 

@@ -1,7 +1,7 @@
 // Connects an undo to its cluster. Times and identity come from the REST API, and keys travel over
 // gRPC. A client URL is used only after it has responded as the same cluster as the REST API.
 
-import { systemClock, systemTimers } from '../../../../lib/clock.ts'
+import { pause, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { defined } from '../../../../lib/defined.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { showTime } from '../../../../lib/point-in-time.ts'
@@ -96,7 +96,7 @@ export class Cluster {
       }
       const isHopeless = failed.every(({ error }) => LASTING.some((code) => hasCode(error, code)))
       if (isHopeless || systemClock.monotonicMs() >= deadlineMs) throw noClientUrl(failed)
-      await pause()
+      await pause(systemTimers, PAUSE_MS)
     }
   }
 
@@ -213,7 +213,7 @@ export class Cluster {
       if (!isReached || systemClock.monotonicMs() >= deadlineMs) {
         throw new RaftbaseError('PEER_UNREACHABLE', describeFailed(failed))
       }
-      await pause()
+      await pause(systemTimers, PAUSE_MS)
     }
   }
 }
@@ -257,8 +257,4 @@ function noClientUrl(failed: readonly Failed[]): unknown {
   const isForeign = failed.some(({ error }) => hasCode(error, 'CLUSTER_MISMATCH'))
   const message = `${describeFailed(failed)}; ${NAME_THE_URL}`
   return new RaftbaseError(isForeign ? 'CLUSTER_MISMATCH' : 'PEER_UNREACHABLE', message)
-}
-
-function pause(): Promise<void> {
-  return new Promise((resolve) => void systemTimers.after(PAUSE_MS, resolve))
 }

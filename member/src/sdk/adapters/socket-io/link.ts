@@ -1,7 +1,7 @@
 // Connects one Socket.IO server to the others. All of its namespaces share one subscription and one
 // heartbeat, so a dynamic namespace costs the cluster nothing and knows the other servers at once.
 
-import { systemClock, systemTimers } from '../../../../../lib/clock.ts'
+import { pause, systemClock, systemTimers } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { randomId } from '../../../../../lib/prng.ts'
 import { TIMEOUT_MS } from '../../../client/rpc-client.ts'
@@ -78,7 +78,7 @@ export class Link {
   async discovered(): Promise<void> {
     const greetedAtMs = this.#greetedAtMs ?? (await this.#breaker.run((call) => this.#beat(call)))
     const leftMs = greetedAtMs + DISCOVERY_MS - systemClock.monotonicMs()
-    if (leftMs > 0) await this.#pause(leftMs)
+    if (leftMs > 0) await pause(systemTimers, leftMs, this.#closed.signal)
   }
 
   /** Yields the envelopes of the revisions [low, high). The topic must have a message at `high`. */
@@ -167,21 +167,6 @@ export class Link {
     await collected
   }
 
-  /** Ends early when the link closes, so that no timer keeps the process running. */
-  #pause(delayMs: number): Promise<void> {
-    const { signal } = this.#closed
-    return new Promise((resolve) => {
-      const end = (): void => {
-        timer.cancel()
-        signal.removeEventListener('abort', end)
-        resolve()
-      }
-      const timer = systemTimers.after(delayMs, end)
-      if (signal.aborted) end()
-      else signal.addEventListener('abort', end)
-    })
-  }
-
   encode(header: Omit<Header, 'from'>, body?: unknown): Uint8Array {
     return encodeEnvelope({ ...header, from: this.id }, body)
   }
@@ -209,7 +194,7 @@ export class Link {
       await this.#beat(options).catch((error: unknown) => {
         if (!this.#closed.signal.aborted) this.report(error)
       })
-      await this.#pause(HEARTBEAT_MS)
+      await pause(systemTimers, HEARTBEAT_MS, this.#closed.signal)
     }
   }
 
@@ -233,7 +218,7 @@ export class Link {
         if (signal.aborted) return
         this.report(error)
       }
-      await this.#pause(RESUBSCRIBE_MS)
+      await pause(systemTimers, RESUBSCRIBE_MS, this.#closed.signal)
     }
   }
 

@@ -5,7 +5,7 @@
 import cluster from 'node:cluster'
 import { EventEmitter } from 'node:events'
 import type { Worker } from 'node:worker_threads'
-import { systemClock, systemTimers, type TimerHandle } from '../../../../../lib/clock.ts'
+import { pause, systemClock, systemTimers, type TimerHandle } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { PREDECESSOR_WAIT_MS, type ThreadOptions } from '../member-thread.ts'
 import { Outbox } from '../outbox.ts'
@@ -90,7 +90,7 @@ export class SharedThread extends EventEmitter {
         const details = { directory: this.#options.config.dataDir }
         throw new RaftbaseError('DATA_DIR_LOCKED', NOT_SHARED, { details, cause: found })
       }
-      await new Promise<void>((resolve) => systemTimers.after(RETRY_MS, resolve))
+      await pause(systemTimers, RETRY_MS)
     }
     return undefined
   }

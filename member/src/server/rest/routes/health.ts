@@ -4,7 +4,7 @@
 
 import type { FastifySchema } from 'fastify'
 import { DOCS_URL } from '../../../../../lib/addresses.ts'
-import type { Timers } from '../../../../../lib/clock.ts'
+import { pause, type Timers } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Registry } from '../../../../../lib/telemetry/metrics.ts'
 import type { MemberNode } from '../../../store/node/facade.ts'
@@ -88,8 +88,7 @@ export function getStartup(services: ProbeServices): BufferedResponse {
  */
 export async function getLiveness(services: ProbeServices): Promise<BufferedResponse> {
   const { node, timers } = services
-  if (isTickStale(node))
-    await new Promise<void>((resolve) => void timers.after(RECHECK_MS, resolve))
+  if (isTickStale(node)) await pause(timers, RECHECK_MS)
   if (node.status().state === 'failed') return notReady('the member has failed', 'failed')
   return isTickStale(node) ? notReady('the Raft loop is stalled', 'stalled') : textResponse('ok')
 }

@@ -4,6 +4,7 @@
 
 import { unreachable } from '../../../../../lib/assert.ts'
 import { addedAs } from '../../../../../lib/contracts/identity.ts'
+import { quorumOf } from '../../../../../lib/health.ts'
 import type { MemberRecord, StateMachine } from '../../apply/state-machine.ts'
 import { CLUSTER_MEMBERS_MAX } from '../../../config/limits.ts'
 import type { MemberId } from '../../../wire/raft-types.ts'
@@ -102,7 +103,7 @@ function validateAdd(
   // The new member counts as down. Without the exception for a single voter, no cluster could ever
   // grow.
   if (settings.isStrict && voters.length > 1) {
-    const needed = majorityOf(voters.length + 1)
+    const needed = quorumOf(voters.length + 1)
     if (!isLearner && startedCount(voters) < needed) return 'notEnoughStarted'
     if (steadyCount(voters, view) < needed) return 'unhealthy'
   }
@@ -114,7 +115,7 @@ function validateAdd(
 function validatePromote(target: EtcdMemberView, view: ChangeView): ChangeRefusal | undefined {
   if (!target.isLearner) return 'notLearner'
   const voters = votersOf(view.members)
-  const isEnough = startedCount(voters) + 1 >= majorityOf(voters.length + 1)
+  const isEnough = startedCount(voters) + 1 >= quorumOf(voters.length + 1)
   return isEnough || !view.settings.isStrict ? undefined : 'notEnoughStarted'
 }
 
@@ -124,7 +125,7 @@ function validateRemove(target: EtcdMemberView, view: ChangeView): ChangeRefusal
   const staying = voters.filter((voter) => voter !== target)
   if (staying.length === 0) return 'notEnoughStarted'
   if (!view.settings.isStrict) return undefined
-  const needed = majorityOf(staying.length)
+  const needed = quorumOf(staying.length)
   if (startedCount(staying) < needed) return 'notEnoughStarted'
   // A member that is down is not part of the working majority.
   if (view.connectedMs(target.id) === undefined) return undefined
@@ -133,10 +134,6 @@ function validateRemove(target: EtcdMemberView, view: ChangeView): ChangeRefusal
 
 function votersOf(members: readonly EtcdMemberView[]): readonly EtcdMemberView[] {
   return members.filter(({ isLearner }) => !isLearner)
-}
-
-function majorityOf(count: number): number {
-  return Math.floor(count / 2) + 1
 }
 
 function startedCount(members: readonly EtcdMemberView[]): number {

@@ -5,7 +5,7 @@
 // Invariant: a change is made in that epoch or not at all. It can therefore be sent again, even to
 // the next leader, and is still made at most once.
 
-import type { Clock } from '../../../../../lib/clock.ts'
+import { type Clock, pause } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { addedAs, unnamedIdOf } from '../../../../../lib/contracts/identity.ts'
 import type { Prng } from '../../../../../lib/prng.ts'
@@ -143,7 +143,7 @@ export class ClusterChanges {
       for (;;) {
         const outcome = await this.#attempt(pending)
         if (outcome === 'done') return { id: change.id }
-        if (outcome === 'again') await this.#pause(PAUSE_MS)
+        if (outcome === 'again') await pause(this.#options.timers, PAUSE_MS)
         else if (pending.uncertainEpoch === undefined) return { refusal: outcome }
         else throw unknownOutcome()
       }
@@ -276,7 +276,7 @@ export class ClusterChanges {
   async #waitUntil(pending: PendingChange, condition: () => boolean): Promise<void> {
     while (!condition()) {
       this.#throwIfStoppedOrExpired(pending)
-      await this.#pause(POLL_MS)
+      await pause(this.#options.timers, POLL_MS)
     }
   }
 
@@ -285,10 +285,6 @@ export class ClusterChanges {
     if (!isRunning()) throw new RaftbaseError('SHUTTING_DOWN', 'the member is stopping')
     if (clock.monotonicMs() < deadlineMs) return
     throw new RaftbaseError('TIMEOUT', 'no leader made the change before its deadline')
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#options.timers.after(ms, resolve))
   }
 }
 

@@ -1,6 +1,6 @@
 // Transfers leadership before a leader stops. It retries until the transfer succeeds or times out.
 
-import type { Clock, Timers } from '../../../../../lib/clock.ts'
+import { type Clock, pause, type Timers } from '../../../../../lib/clock.ts'
 import { hasCode } from '../../../../../lib/errors.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
 import type { NodeSettings } from '../settings.ts'
@@ -37,6 +37,6 @@ export async function transferBeforeStop(options: ShutdownTransferOptions): Prom
       // No voter can take over, and waiting would not change that.
       if (hasCode(err, 'NO_LEADER')) return
     }
-    await new Promise<void>((resolve) => void timers.after(PAUSE_MS, resolve))
+    await pause(timers, PAUSE_MS)
   }
 }

@@ -3,6 +3,7 @@
 // bootstrap-gate.ts asks them. This module does no I/O.
 
 import type { InitialMember } from '../../../../../lib/contracts/identity.ts'
+import { quorumOf } from '../../../../../lib/health.ts'
 import type { MemberId } from '../../../wire/raft-types.ts'
 import { type Identity, memberIdOf } from '../identity.ts'
 
@@ -48,7 +49,7 @@ export function decideBootstrap(
 ): BootstrapDecision {
   const known = responses.find(({ takenPart }) => takenPart)
   if (known !== undefined) return { type: 'forgot', knownBy: known.name }
-  const majority = Math.floor(initialMemberCount / 2) + 1
+  const majority = quorumOf(initialMemberCount)
   const used = responses.filter(({ isBlank }) => isBlank !== true)
   const isNew = used.length === 0
   const neededToBegin = isListFromDns ? initialMemberCount : majority

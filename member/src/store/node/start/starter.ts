@@ -5,6 +5,7 @@
 import type { InitialMember } from '../../../../../lib/contracts/identity.ts'
 import type { Timers } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
+import { quorumOf } from '../../../../../lib/health.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
 import type { MembershipDocument } from '../../../../../lib/contracts/membership-file.ts'
 import type { FileSystem } from '../../wal/file-system.ts'
@@ -295,7 +296,7 @@ export class Starter {
     if (known !== undefined) {
       return awaitingReplacement(identity, known.name, isRestored ? 'restored' : 'blank')
     }
-    const needed = Math.floor(voters.length / 2) + 1
+    const needed = quorumOf(voters.length)
     if (asks === 'whoeverAnswers' || answered >= needed) return undefined
     this.#retriesOnTimer = true
     return unanswered(answered, needed)

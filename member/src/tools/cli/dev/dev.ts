@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
-import { systemClock, systemTimers } from '../../../../../lib/clock.ts'
+import { pause, systemClock, systemTimers } from '../../../../../lib/clock.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../../../lib/process/exit-codes.ts'
 import { stopSignal } from '../../../../../lib/process/lifecycle.ts'
 import { printError, printOut } from '../../../../../lib/process/terminal.ts'
@@ -213,7 +213,7 @@ class DevCluster {
     await this.#wake.promise
     timer.cancel()
     if (this.#stopping) return
-    await new Promise<void>((resolve) => systemTimers.after(POLL_SOON_MS, resolve))
+    await pause(systemTimers, POLL_SOON_MS)
   }
 
   #poll(): Promise<readonly MemberView[]> {
