@@ -1,6 +1,7 @@
 // The log's form of a client's batch of writes (member/proto/batch.proto). An entry holds each
 // request as its client encoded it.
 
+import { unreachable } from '../../../../lib/assert.ts'
 import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
 import { intervalKind, type TxnOp, type TxnRequest } from '../mvcc/store.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
@@ -10,11 +11,11 @@ import * as kv from '../../wire/kv.gen.ts'
 import { malformed, ZERO_ID } from '../../wire/reader.ts'
 import type * as wire from '../../wire/request.gen.ts'
 import { toDelete, toPutBody, toTxnBody } from './kv-convert.ts'
-import type { BatchBody, BatchWrite, RequestBody } from './operations.ts'
+import type { BatchBody, BatchWrite, KeyOperation } from './operations.ts'
 import { withExpiries } from './put-expiries.ts'
 
 /** Throws WIRE_MALFORMED. */
-export function decodeWrite({ kind, request }: BatchCall): RequestBody {
+export function decodeWrite({ kind, request }: BatchCall): KeyOperation {
   switch (kind) {
     case BatchCallKind.PUT:
       return toPutBody(kv.decodePutRequest(request))
@@ -80,10 +81,20 @@ function toWrite({ call, quotaBytes, refusal, alarmOf }: wire.BatchWrite): Batch
  * Returns true if the work of a write may grow with the store. It must be the only write of its
  * entry, because an entry can be applied in slices only if it has a single revision.
  */
-export function isWide(write: RequestBody): boolean {
-  if (write.type === 'put') return write.prevKv === true
-  if (write.type === 'deleteRange') return isWideOp({ type: 'delete', delete: write })
-  return write.type === 'txn' && isWideTxn(write)
+export function isWide(write: KeyOperation): boolean {
+  switch (write.type) {
+    case 'put':
+      return write.prevKv === true
+    case 'deleteRange':
+      return isWideOp({ type: 'delete', delete: write })
+    case 'txn':
+      return isWideTxn(write)
+    case 'touch':
+    case 'increment':
+      return false
+    default:
+      return unreachable(write)
+  }
 }
 
 function isWideTxn({ compares, success, failure }: TxnRequest): boolean {

@@ -2,6 +2,7 @@
 // (docs/decisions/storage.md#0076). Nothing is visible before the last slice, and the outcome is
 // the one that the state machine gives in one go.
 
+import { unreachable } from '../../../../lib/assert.ts'
 import { intervalKind, type Refusal, type Slices, type Store } from '../mvcc/store.ts'
 import { type BatchBody, DEADLINE_LEVEL, LEASE_LEVEL, type RequestBody } from './operations.ts'
 import type { ApplyOutcome } from './outcome.ts'
@@ -22,9 +23,32 @@ export function isBulk(
   const whole = decoded?.request
   const request =
     whole?.type === 'batch' && whole.writes.length === 1 ? whole.writes[0]!.request : whole
-  if (request?.type === 'txn') return store.isCostlyTxn(request)
-  if (request?.type === 'deleteRange') return intervalKind(request) !== 'point'
-  return request?.type === 'leaseRevoke'
+  if (request === undefined) return false
+  switch (request.type) {
+    case 'put':
+    case 'touch':
+    case 'increment':
+    case 'batch':
+    case 'expire':
+    case 'compaction':
+    case 'trimHistory':
+    case 'raiseRevision':
+    case 'leaseGrant':
+    case 'memberAttributes':
+    case 'finalize':
+    case 'alarm':
+    case 'auth':
+    case 'login':
+      return false
+    case 'txn':
+      return store.isCostlyTxn(request)
+    case 'deleteRange':
+      return intervalKind(request) !== 'point'
+    case 'leaseRevoke':
+      return true
+    default:
+      return unreachable(request)
+  }
 }
 
 export function* executeInSlices(

@@ -8,7 +8,8 @@ import {
   type DisposableName,
   type DisposableUsage,
 } from '../../wire/disposable.ts'
-import { type RequestBody, somePut } from './operations.ts'
+import { someWrite } from './key-rules.ts'
+import type { RequestBody } from './operations.ts'
 import { countedBytes } from './quota.ts'
 import { DEFAULT_QUOTA_BYTES } from './request.ts'
 
@@ -32,8 +33,7 @@ export interface Space {
 
 /** Returns true if `holds` is true for the class of a write in the request. A durable one has 0. */
 export function someClass(request: RequestBody, holds: (disposable: number) => boolean): boolean {
-  if (request.type === 'put' || request.type === 'increment') return holds(request.disposable ?? 0)
-  return request.type === 'txn' && somePut(request, (put) => holds(put.disposable ?? 0))
+  return someWrite(request, ({ disposable = 0 }) => holds(disposable))
 }
 
 export function isDisposable(request: RequestBody): boolean {
@@ -41,14 +41,14 @@ export function isDisposable(request: RequestBody): boolean {
 }
 
 export function hasUnknownClass(request: RequestBody): boolean {
-  return someClass(request, (disposable) => disposable > DISPOSABLE_CLASSES.length)
+  return someWrite(request, ({ disposable = 0 }) => disposable > DISPOSABLE_CLASSES.length)
 }
 
 /** Returns true if the request would exceed the limit of a class even after evicting all its keys. */
 export function exceedsClass(request: RequestBody, costBytes: number, space: Space): boolean {
-  return someClass(
+  return someWrite(
     request,
-    (disposable) => isEvictable(disposable) && costBytes > limitBytes(disposable, space),
+    ({ disposable = 0 }) => isEvictable(disposable) && costBytes > limitBytes(disposable, space),
   )
 }
 

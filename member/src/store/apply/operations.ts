@@ -1,5 +1,6 @@
 // The replicated operations, and the rules of each: its feature level, how alarms affect it and
 // the permission that it needs. An operation without a complete row does not compile.
+// The rules for the keys that an operation writes are in key-rules.ts.
 // Every release must apply an entry alike, so a released row changes only with a new feature level.
 
 import { prefixEnd } from '../../../../lib/bytes.ts'
@@ -130,6 +131,9 @@ export type RequestBody =
   | ({ readonly type: 'alarm' } & AlarmChange)
   | { readonly type: 'auth'; readonly change: AuthChange }
   | ({ readonly type: 'login' } & Login)
+
+/** The operations that name keys. A batch can carry only these. */
+export type KeyOperation = Extract<RequestBody, { readonly key: Uint8Array } | TxnBody>
 
 /** The permission that a caller needs while authentication is on. */
 export type Need =

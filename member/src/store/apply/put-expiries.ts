@@ -4,6 +4,7 @@
 import type { PutRequest, TxnOp, TxnRequest } from '../mvcc/store.ts'
 import type { PutExpiry } from '../../wire/keys.gen.ts'
 import { malformed } from '../../wire/reader.ts'
+import { someWrite } from './key-rules.ts'
 import { expires, type PutBody, type RequestBody, somePut, type TxnBody } from './operations.ts'
 
 /** This is about 285 years, as for etcd's leases. */
@@ -69,10 +70,7 @@ function withExpiry(put: PutRequest, expiry: Partial<PutExpiry>): PutRequest {
 
 /** Returns true if a TTL or deadline of the request is out of range, or if a put has both. */
 export function hasInvalidTtl(body: RequestBody): boolean {
-  if (body.type === 'txn') return somePut(body, isInvalid)
-  return (
-    (body.type === 'put' || body.type === 'touch' || body.type === 'increment') && isInvalid(body)
-  )
+  return someWrite(body, isInvalid)
 }
 
 function isInvalid({ ttlMs = 0, deadlineMs = 0 }: Partial<PutExpiry>): boolean {

@@ -32,6 +32,7 @@ import {
 import { expiriesOf, withExpiries } from './put-expiries.ts'
 
 export { decodeWrite, isWide } from './batch.ts'
+export { copiedBytes, copiedByWrites } from './key-rules.ts'
 export { withExpiries } from './put-expiries.ts'
 export { fromPermission, toPermission } from './auth-convert.ts'
 export {
@@ -60,6 +61,7 @@ export type {
   BatchWrite,
   FinalizeRequest,
   IncrementRequest,
+  KeyOperation,
   Login,
   MemberRecord,
   PutBody,

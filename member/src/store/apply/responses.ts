@@ -1,7 +1,7 @@
 // Encodes results as the responses of the gRPC API. Sessions keep these bytes in the replicated
 // state, so another encoding or estimate for a write needs a new feature level.
 
-import { invariant, unreachable } from '../../../../lib/assert.ts'
+import { invariant, InvariantViolation, unreachable } from '../../../../lib/assert.ts'
 import type {
   DeleteResult,
   PutResult,
@@ -14,7 +14,7 @@ import { writeIncrementResponse, writeTouchResponse } from '../../wire/keys.gen.
 import { newKeptResult, writeKeptResult } from '../../wire/state.gen.ts'
 import { Writer } from '../../wire/writer.ts'
 import { fromLease } from './kv-convert.ts'
-import type { BatchWrite } from './operations.ts'
+import type { BatchWrite, KeyOperation } from './operations.ts'
 import type { ApplyOutcome } from './outcome.ts'
 import { RECORD_OVERHEAD_BYTES, writeRecord, writeRows } from './records.ts'
 
@@ -54,37 +54,52 @@ export function encodeResults(
 }
 
 function recordBytes(outcome: ApplyOutcome): number {
-  if (outcome.type === 'put') return outcome.put.prevKv?.value.length ?? 0
-  if (outcome.type === 'deleteRange') return estimatedBytes(outcome.delete.prevKvs)
-  return outcome.type === 'txn' ? estimatedTxnBytes(outcome.txn) : 0
+  switch (outcome.type) {
+    case 'put':
+      return outcome.put.prevKv?.value.length ?? 0
+    case 'deleteRange':
+      return estimatedBytes(outcome.delete.prevKvs)
+    case 'txn':
+      return estimatedTxnBytes(outcome.txn)
+    case 'touch':
+    case 'increment':
+      return 0
+    default:
+      return notOfKeys(outcome)
+  }
 }
 
 /** Writes the response to a write of keys, with only the revision in its header. */
 export function writeOutcome(w: Writer, outcome: ApplyOutcome): void {
-  if (outcome.type === 'put') {
-    writeInnerHeader(w, outcome.put.revision)
-    writePut(w, outcome.put)
-  } else if (outcome.type === 'deleteRange') {
-    writeInnerHeader(w, outcome.delete.revision)
-    writeDelete(w, outcome.delete)
-  } else if (outcome.type === 'txn') {
-    writeInnerHeader(w, outcome.txn.revision)
-    writeTxn(w, outcome.txn)
-  } else {
-    invariant(outcome.type === 'touch' || outcome.type === 'increment', 'not a write of keys')
-    const { revision, deadlineMs, timeMs } = outcome
-    writeInnerHeader(w, revision)
-    if (outcome.type === 'touch')
+  switch (outcome.type) {
+    case 'put':
+      writeInnerHeader(w, outcome.put.revision)
+      return writePut(w, outcome.put)
+    case 'deleteRange':
+      writeInnerHeader(w, outcome.delete.revision)
+      return writeDelete(w, outcome.delete)
+    case 'txn':
+      writeInnerHeader(w, outcome.txn.revision)
+      return writeTxn(w, outcome.txn)
+    case 'touch': {
+      const { revision, deadlineMs, timeMs } = outcome
+      writeInnerHeader(w, revision)
       return writeTouchResponse(w, { header: undefined, deadlineMs, timeMs })
-    const lease = fromLease(outcome.lease)
-    writeIncrementResponse(w, {
-      header: undefined,
-      deadlineMs,
-      timeMs,
-      value: outcome.value,
-      lease,
-    })
+    }
+    case 'increment': {
+      const { revision, deadlineMs, timeMs, value } = outcome
+      const lease = fromLease(outcome.lease)
+      writeInnerHeader(w, revision)
+      return writeIncrementResponse(w, { header: undefined, deadlineMs, timeMs, value, lease })
+    }
+    default:
+      return notOfKeys(outcome)
   }
+}
+
+/** A switch that ends with this call compiles only if it covers every operation on keys. */
+function notOfKeys({ type }: Exclude<ApplyOutcome, Pick<KeyOperation, 'type'>>): never {
+  throw new InvariantViolation('not a write of keys', { type })
 }
 
 /** Estimates the size of a response. Returns Infinity if measuring its rows would take too long. */

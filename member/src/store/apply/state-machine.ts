@@ -9,21 +9,14 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { AuthStore, type AuthState } from '../auth/auth-store.ts'
 import { LeaseCheckpoints } from '../lease/checkpoints.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
-import {
-  type Refusal,
-  type Slices,
-  Store,
-  type StoreWrite,
-  validateTxn,
-  type PutRequest,
-  type TxnRequest,
-} from '../mvcc/store.ts'
+import { type Refusal, type Slices, Store, type StoreWrite, validateTxn } from '../mvcc/store.ts'
 import type { ConfState, MemberId } from '../../wire/raft-types.ts'
 import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
 import { type BulkRequest, type BulkWrite, executeInSlices } from './bulk-writes.ts'
 import { ClientSessions } from './client-sessions.ts'
 import { expire, increment, touch } from './deadlines.ts'
 import { evict, exceedsClass, hasUnknownClass } from './disposable.ts'
+import { hasTooLargeWrite, mayAddKeys } from './key-rules.ts'
 import { levelOfNames } from './long-names.ts'
 import { type AuthorizationState, refusalOfRequest } from './authorization.ts'
 import { type BatchBody, type BatchWrite, operationOf } from './operations.ts'
@@ -104,9 +97,6 @@ interface RestoredPosition extends RestoredTime {
 
 /** Members that publish a lower level are of releases that kept all history by default. */
 const COMPACTING_LEVEL = 3
-
-/** Only these entries evict. Those that members propose for themselves may carry no quota. */
-const MAY_ADD_KEYS: ReadonlySet<ApplyOutcome['type']> = new Set(['put', 'txn', 'increment'])
 
 /** A batch stops evicting after this many bytes, and later writes evict the rest. */
 const BATCH_EVICTION_BYTES = 8 * 1024 * 1024
@@ -383,7 +373,8 @@ export class StateMachine {
   }
 
   #evictAfter(decoded: DecodedRequest, outcome: ApplyOutcome, revisionBefore: number): void {
-    if (this.#store.revision > revisionBefore && MAY_ADD_KEYS.has(outcome.type)) {
+    const hasWritten = this.#store.revision > revisionBefore && outcome.type !== 'refused'
+    if (hasWritten && mayAddKeys(decoded.request!)) {
       this.#largestQuotaBytes = Math.max(this.#largestQuotaBytes, decoded.quotaBytes)
       evict(this.#store, { quotaBytes: decoded.quotaBytes, durableBytes: this.durableBytes })
     }
@@ -536,11 +527,8 @@ export class StateMachine {
     const space = { quotaBytes, durableBytes: this.durableBytes }
     if (exceedsClass(request, costBytes, space)) return 'exceedsClass'
     if (!this.#quota.takes(costBytes, quotaBytes)) return 'noSpace'
-    if (request.type === 'put' || request.type === 'increment') {
-      return isTooLarge(request) ? 'tooLarge' : undefined
-    }
+    if (hasTooLargeWrite(request)) return 'tooLarge'
     if (request.type !== 'txn') return undefined
-    if (hasTooLarge(request)) return 'tooLarge'
     // The number of operations is bounded by the front end and by the size of a request.
     return validateTxn(request, { opsMax: Number.MAX_SAFE_INTEGER })
   }
@@ -704,24 +692,6 @@ export class StateMachine {
 function writeOf(entry: DecodedRequest, { request, quotaBytes: own }: BatchWrite): DecodedRequest {
   const { origin, sequence, quotaBytes, level, caller, timeMs } = entry
   return { origin, sequence, quotaBytes: own || quotaBytes, level, caller, timeMs, request }
-}
-
-const KEY_BYTES_MAX = 2 ** 24 - 1
-const VALUE_BYTES_MAX = 2 ** 26
-
-function isTooLarge({ key, value }: Pick<PutRequest, 'key'> & Partial<PutRequest>): boolean {
-  return key.length > KEY_BYTES_MAX || (value?.length ?? 0) > VALUE_BYTES_MAX
-}
-
-function hasTooLarge(txn: TxnRequest): boolean {
-  return hasTooLargeIn(txn.success) || hasTooLargeIn(txn.failure)
-}
-
-function hasTooLargeIn(ops: TxnRequest['success']): boolean {
-  return ops.some((op) => {
-    if (op.type === 'txn') return hasTooLarge(op.txn)
-    return op.type === 'put' && isTooLarge(op.put)
-  })
 }
 
 function decodeContext(context: Uint8Array): ConfChangeContext | undefined {

@@ -2,6 +2,7 @@
 // one log entry. Those that this member refuses do too, because another member may accept a copy of
 // the batch, and only the log can decide between them.
 
+import { unreachable } from '../../../../../lib/assert.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import {
   BATCH_LEVEL,
@@ -9,6 +10,7 @@ import {
   type BatchWrite,
   decodeWrite,
   isWide,
+  type KeyOperation,
   type RequestBody,
   toRange,
 } from '../../../store/apply/request.ts'
@@ -144,10 +146,24 @@ function whyOverdue(member: ServingMember, request: RequestBody): RaftbaseError 
   }
 }
 
-function refusalOfShape(request: RequestBody, opsMax: number): Status | undefined {
-  let reason: ReturnType<typeof validateTxn>
-  if (request.type === 'put') reason = checkPut(request)
-  else if (request.type === 'deleteRange') reason = checkDelete(request)
-  else if (request.type === 'txn') reason = validateTxn(request, { opsMax })
+function refusalOfShape(request: KeyOperation, opsMax: number): Status | undefined {
+  const reason = checkShape(request, opsMax)
   return reason === 'tooManyOps' ? tooManyOps(opsMax) : reason && refusalStatus(reason)
+}
+
+function checkShape(request: KeyOperation, opsMax: number): ReturnType<typeof validateTxn> {
+  switch (request.type) {
+    case 'put':
+      return checkPut(request)
+    case 'deleteRange':
+      return checkDelete(request)
+    case 'txn':
+      return validateTxn(request, { opsMax })
+    case 'touch':
+    case 'increment':
+      // The state machine checks these when it applies them.
+      return undefined
+    default:
+      return unreachable(request)
+  }
 }

@@ -2,47 +2,7 @@
 // quota sees them. Such a request is a few bytes long but stores the whole value again, so the bound
 // on the bytes of pending requests does not cover it.
 
-import type { BatchWrite, RequestBody } from '../../apply/request.ts'
 import { UserShares } from '../../../net/budget/user-shares.ts'
-import type { PutRequest, Store, TxnRequest } from '../../mvcc/store.ts'
-
-type Values = Pick<Store, 'get'>
-
-/** The most bytes of stored values that the request copies if it is applied now. */
-export function copiedBytes(request: RequestBody, store: Values): number {
-  if (request.type === 'put') return ofPut(request, store)
-  if (request.type === 'touch') return ofTouch(request.key, store)
-  if (request.type === 'batch') {
-    return copiedByWrites(request.writes)
-  }
-  return request.type === 'txn' ? ofTxn(request, store) : 0
-}
-
-export function copiedByWrites(writes: readonly BatchWrite[]): number {
-  return writes.reduce((sum, write) => sum + (write.copiedBytes ?? 0), 0)
-}
-
-function ofTouch(key: Uint8Array, store: Values): number {
-  const found = key.length === 0 ? undefined : store.get(key)
-  return found === undefined || found.lease === '' ? 0 : found.value.length
-}
-
-function ofPut(put: PutRequest, store: Values): number {
-  return put.ignoreValue === true ? (store.get(put.key)?.value.length ?? 0) : 0
-}
-
-function ofTxn(txn: TxnRequest, store: Values): number {
-  return Math.max(ofBranch(txn.success, store), ofBranch(txn.failure, store))
-}
-
-function ofBranch(ops: TxnRequest['success'], store: Values): number {
-  let bytes = 0
-  for (const op of ops) {
-    if (op.type === 'put') bytes += ofPut(op.put, store)
-    else if (op.type === 'txn') bytes += ofTxn(op.txn, store)
-  }
-  return bytes
-}
 
 export class PendingCopies {
   readonly #proposals: { nextSequence(): number; has(sequence: number): boolean }

@@ -8,10 +8,12 @@ import { RaftbaseError } from '../../../../../lib/errors.ts'
 import {
   ALARM_LEVEL,
   type BatchWrite,
+  copiedBytes,
+  copiedByWrites,
   DEADLINE_LEVEL,
   levelOf,
-  requestCost,
   type RequestBody,
+  requestCost,
   RequestEncoder,
 } from '../../apply/request.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
@@ -29,7 +31,7 @@ import type { Slices } from '../../mvcc/store.ts'
 import { OWN_WORK } from '../auth-node.ts'
 import type { MemberId } from '../../../wire/raft-types.ts'
 import type { CallOptions, Consistency } from '../types.ts'
-import { copiedBytes, copiedByWrites, PendingCopies } from './copied-values.ts'
+import { PendingCopies } from './copied-values.ts'
 import { CostlyReads } from './costly-reads.ts'
 import {
   compactionResult,
