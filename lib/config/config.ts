@@ -32,6 +32,8 @@ export interface ConfigProblem {
   readonly reason: string
   /** The accepted range, in words. */
   readonly accepted?: string | undefined
+  /** True if this version has no such setting. */
+  readonly isUnknown?: boolean
 }
 
 /** An environment variable that is not a setting but resembles one. */
@@ -241,11 +243,16 @@ function isFlag(argument: string, names: SpelledNames): boolean {
 function unknownFlag(name: string, names: SpelledNames): ConfigProblem {
   const field = `-${name.slice(0, GIVEN_LENGTH_MAX)}`
   if (names.isUnsupported(name)) {
-    return { kind: 'usage', field, reason: 'is an etcd flag that raftbase does not support yet' }
+    return {
+      kind: 'usage',
+      field,
+      reason: 'is an etcd flag that raftbase does not support yet',
+      isUnknown: true,
+    }
   }
   const meant = names.suggestion(name)
   const hint = meant === undefined ? '' : `; did you mean -${meant}?`
-  return { kind: 'usage', field, reason: `flag provided but not defined${hint}` }
+  return { kind: 'usage', field, reason: `flag provided but not defined${hint}`, isUnknown: true }
 }
 
 /** Empty values count as unset, also in quotes. Two spellings of one setting must agree. */
@@ -271,7 +278,7 @@ function readEnvironment(
       putOnce(values, { setting, given }, sink.problems)
     } else if (isRead && names.isUnsupported(name)) {
       const reason = 'is an etcd setting that raftbase does not support yet'
-      sink.problems.push({ kind: 'refused', field, given: typed, reason })
+      sink.problems.push({ kind: 'refused', field, given: typed, reason, isUnknown: true })
     } else {
       const meant = names.suggestion(name)
       if (meant !== undefined) {
@@ -340,7 +347,7 @@ function readFileSettings(
     const isElsewhere = setting?.isSwitch === true || setting?.name === options.fileSetting
     if (setting === undefined || isElsewhere) {
       const reason = isElsewhere ? 'cannot be set in the file' : unknownKey(key, names)
-      problems.push({ kind: 'refused', field, reason })
+      problems.push({ kind: 'refused', field, reason, isUnknown: !isElsewhere })
       continue
     }
     // Templates write null for unset values.

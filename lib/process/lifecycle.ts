@@ -4,6 +4,7 @@
 
 import { DOCS_URL } from '../addresses.ts'
 import { systemClock, type Timers } from '../clock.ts'
+import { LOG_EVENTS } from '../telemetry/log-events.ts'
 import { exitAtOnce, readyToExit } from './end-at-once.ts'
 import { hasCode, RaftbaseError } from '../errors.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from './exit-codes.ts'
@@ -131,7 +132,7 @@ export async function runProcess(options: RunOptions): Promise<number> {
     const failed = starting.then((running) => running.failed)
     ending = await Promise.race([stopWanted, failed])
   } catch (error) {
-    return failInTime(options, error, 'start failed')
+    return failInTime(options, error, LOG_EVENTS.startFailed)
   }
   if (ending instanceof Error) {
     if (isIntendedEnd?.(ending) !== true) return failInTime(options, ending, 'failed')
@@ -179,7 +180,7 @@ async function stopInTime(options: RunOptions, starting: Promise<Running>): Prom
 async function failInTime(
   options: RunOptions,
   err: unknown,
-  message: 'start failed' | 'failed',
+  message: LOG_EVENTS.startFailed | 'failed',
 ): Promise<number> {
   const code = fail(options, err, message)
   await readyToExit(options.timers)
@@ -189,7 +190,7 @@ async function failInTime(
 function fail(
   { log, onFailure }: RunOptions,
   err: unknown,
-  message: 'start failed' | 'stop failed' | 'failed',
+  message: LOG_EVENTS.startFailed | 'stop failed' | 'failed',
 ): number {
   // The manual's section for this error has the remedy.
   const see =

@@ -1,96 +1,65 @@
 // Converts a member's gRPC statuses into RaftbaseErrors with the codes of docs/errors.md. It
-// matches etcd's exact messages, because they are more specific than the gRPC code.
+// prefers the reason in a status's message, which is more specific than the gRPC code.
 
 import { type ErrorCode, RaftbaseError } from '../../../lib/errors.ts'
 import { CODES, type Status, type StatusDetails } from '../net/grpc/status.ts'
 import type { Reply } from './channel.ts'
+import { type EtcdReason, MEMBER_REMOVED, reasonOf, sentenceOf } from './etcd-messages.ts'
 
 export const LEADERLESS = 'the members have no leader: a majority has to be up and connected'
 
-export const WRONG_PASSWORD = 'authentication failed, invalid user ID or password'
-
 export const FENCE_LOST = 'the write was not applied, because its lock is no longer held'
 
-export const MEMBER_REMOVED =
-  "this program's member has been removed from its cluster: use another instance"
-
 /** The etcd messages that a program can get, reworded for readers who do not know etcd. */
-const MEANINGS: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
-  ['no leader', ['NO_LEADER', LEADERLESS]],
-  ['member is not serving yet', ['NO_LEADER', 'the member has not joined its cluster yet']],
-  ['not leader', ['NO_LEADER', 'the member is no longer the leader']],
-  ['server stopped', ['SHUTTING_DOWN', 'the member is stopping']],
-  ['too many requests', ['OVERLOADED', 'the member is overloaded: retry later']],
-  ['request is too large', ['REQUEST_TOO_LARGE', 'the request is larger than -max-request-bytes']],
-  [
-    'database space exceeded',
-    ['NO_SPACE', 'the store is full: compact its history, delete keys, or raise its quota'],
+const MEANINGS: { readonly [Reason in EtcdReason]?: readonly [ErrorCode, string] } = {
+  noLeader: ['NO_LEADER', LEADERLESS],
+  notServing: ['NO_LEADER', 'the member has not joined its cluster yet'],
+  notLeader: ['NO_LEADER', 'the member is no longer the leader'],
+  stopped: ['SHUTTING_DOWN', 'the member is stopping'],
+  tooManyRequests: ['OVERLOADED', 'the member is overloaded: retry later'],
+  tooLarge: ['REQUEST_TOO_LARGE', 'the request is larger than -max-request-bytes'],
+  noSpace: ['NO_SPACE', 'the store is full: compact its history, delete keys, or raise its quota'],
+  compacted: ['REVISION_COMPACTED', 'the revision has been compacted'],
+  future: ['REVISION_FUTURE', 'the store has not reached the revision yet'],
+  corrupt: ['CLUSTER_CORRUPT', 'the alarm CORRUPT is raised: writes are rejected'],
+  leaseNotFound: ['NOT_FOUND', 'the lease does not exist or has expired'],
+  learner: [
+    'NOT_READY',
+    'the member is a learner and serves no calls until it has caught up and is promoted: run `raftbase member promote NAME --wait`',
   ],
-  [
-    'required revision has been compacted',
-    ['REVISION_COMPACTED', 'the revision has been compacted'],
+  fenceLost: ['LOCK_LOST', FENCE_LOST],
+  memberRemoved: ['MEMBER_REMOVED', MEMBER_REMOVED],
+  memberNotFound: ['NOT_FOUND', 'the cluster has no such member'],
+  peerUrlExists: ['MEMBERSHIP_CONFLICT', 'another member has this peer URL'],
+  unhealthy: [
+    'MEMBERSHIP_UNSAFE',
+    'too few voters have been connected for five seconds to keep a majority after this change: start or remove those that are down',
   ],
-  [
-    'required revision is a future revision',
-    ['REVISION_FUTURE', 'the store has not reached the revision yet'],
+  notEnoughStarted: [
+    'MEMBERSHIP_UNSAFE',
+    'too many members have never started: start or remove those that members() lists without a name',
   ],
-  ['corrupt cluster', ['CLUSTER_CORRUPT', 'the alarm CORRUPT is raised: writes are rejected']],
-  ['requested lease not found', ['NOT_FOUND', 'the lease does not exist or has expired']],
-  [
-    'rpc not supported for learner',
-    [
-      'NOT_READY',
-      'the member is a learner and serves no calls until it has caught up and is promoted: run `raftbase member promote NAME --wait`',
-    ],
+  badTransferee: ['INVALID_ARGUMENT', 'only a voter can lead: promote the member first'],
+  silentTransferee: [
+    'NOT_READY',
+    'the target of the leadership transfer does not respond: start it, or choose another',
   ],
-  ['the fence does not hold', ['LOCK_LOST', FENCE_LOST]],
-  [MEMBER_REMOVED, ['MEMBER_REMOVED', MEMBER_REMOVED]],
-  ['member not found', ['NOT_FOUND', 'the cluster has no such member']],
-  ['Peer URLs already exists', ['MEMBERSHIP_CONFLICT', 'another member has this peer URL']],
-  [
-    'unhealthy cluster',
-    [
-      'MEMBERSHIP_UNSAFE',
-      'too few voters have been connected for five seconds to keep a majority after this change: start or remove those that are down',
-    ],
+  userEmpty: ['UNAUTHENTICATED', 'authentication is on: give user and password'],
+  wrongPassword: ['UNAUTHENTICATED', 'the user or the password is wrong'],
+  noPassword: [
+    'UNAUTHENTICATED',
+    'the user has no password: give its certificate, without user and password',
   ],
-  [
-    're-configuration failed due to not enough started members',
-    [
-      'MEMBERSHIP_UNSAFE',
-      'too many members have never started: start or remove those that members() lists without a name',
-    ],
-  ],
-  [
-    'bad leader transferee',
-    ['INVALID_ARGUMENT', 'only a voter can lead: promote the member first'],
-  ],
-  [
-    'bad leader transferee: that member does not answer',
-    [
-      'NOT_READY',
-      'the target of the leadership transfer does not respond: start it, or choose another',
-    ],
-  ],
-  ['user name is empty', ['UNAUTHENTICATED', 'authentication is on: give user and password']],
-  [WRONG_PASSWORD, ['UNAUTHENTICATED', 'the user or the password is wrong']],
-  [
-    'auth: authentication failed, password was given for no password user',
-    [
-      'UNAUTHENTICATED',
-      'the user has no password: give its certificate, without user and password',
-    ],
-  ],
-  [
-    'permission denied',
-    [
-      'PERMISSION_DENIED',
-      'no role of the user allows this: root can grant the keys to one; membership changes and snapshots need the role root',
-    ],
+  permissionDenied: [
+    'PERMISSION_DENIED',
+    'no role of the user allows this: root can grant the keys to one; membership changes and snapshots need the role root',
   ],
   // Nothing was applied, and the next attempt is authorized again.
-  ['revision of auth store is old', ['TIMEOUT', 'users or roles changed during each attempt']],
-])
+  oldAuthRevision: ['TIMEOUT', 'users or roles changed during each attempt'],
+}
+
+/** These refusals share their code with others, so their errors name them in `details.reason`. */
+const NAMED_REASONS = ['keyNotFound', 'leaseExists', 'tooManyOps'] as const satisfies EtcdReason[]
 
 const LATE = 'no answer came in time'
 
@@ -107,33 +76,38 @@ const CODE_OF_STATUS: ReadonlyMap<number, ErrorCode> = new Map([
 
 export function errorOf({ status, isUnsent = false, cause }: Reply): RaftbaseError {
   const { code: grpcCode, hint, isLasting } = status
-  const details = { ...status.details, grpcCode, ...(isLasting === true ? { isLasting } : {}) }
-  const sentence = sentenceOf(status.message)
-  const isLate = /^(request timed out|context deadline exceeded)$/.test(sentence)
+  const reason = reasonOf(status.message)
+  const named = NAMED_REASONS.some((one) => one === reason) ? { reason } : {}
+  const details = {
+    ...named,
+    ...status.details,
+    grpcCode,
+    ...(isLasting === true ? { isLasting } : {}),
+  }
+  const isLate = reason === 'timedOut' || reason === 'deadlineExceeded'
   const late = reportsNoLeader(status) ? becauseLeaderless(LATE) : LATE
-  const message = isLate ? late : sentence
+  const message = isLate ? late : sentenceOf(status.message)
   if (isUnsent || isLasting === true)
     return new RaftbaseError('PEER_UNREACHABLE', message, { details })
   if (status.isUndone === true) return new RaftbaseError('TIMEOUT', message, { details })
-  const [code, meaning] = MEANINGS.get(sentence) ?? [
+  const [code, meaning] = MEANINGS[reason] ?? [
     CODE_OF_STATUS.get(grpcCode) ?? ('OUTCOME_UNKNOWN' as const),
     message,
   ]
   return new RaftbaseError(code, hint ?? meaning, { details, cause })
 }
 
+export function hasReason(error: unknown, reason: (typeof NAMED_REASONS)[number]): boolean {
+  return error instanceof RaftbaseError && error.details['reason'] === reason
+}
+
 export function reportsNoLeader({ message, details }: Status): boolean {
-  return details?.['reason'] === 'noLeader' || sentenceOf(message) === 'no leader'
+  return details?.['reason'] === 'noLeader' || reasonOf(message) === 'noLeader'
 }
 
 /** Adds the cause to the message of a timeout. */
 export function becauseLeaderless(message: string): string {
   return `${message}, because ${LEADERLESS}`
-}
-
-/** Strips etcd's prefixes. The reason of a cancelled watch is a whole status, as Go prints it. */
-export function sentenceOf(message: string): string {
-  return message.replace(/^(rpc error: code = \w+ desc = )?(etcdserver: )?(mvcc: )?/, '')
 }
 
 /** After these errors a retry may find a leader, free capacity or a restarted member. */

@@ -4,6 +4,7 @@
 
 import { CODES, status, type Status } from '../net/grpc/status.ts'
 import { decodeAuthenticateResponse, encodeAuthenticateRequest } from '../wire/auth.gen.ts'
+import { type EtcdReason, reasonOf } from './etcd-messages.ts'
 import type { ClientDependencies } from './rpc-client.ts'
 import type {
   CallOptions,
@@ -13,7 +14,7 @@ import type {
   Reply,
   SendOptions,
 } from './channel.ts'
-import { errorOf, mayHaveHappened, sentenceOf } from './failures.ts'
+import { errorOf, mayHaveHappened } from './failures.ts'
 
 const AUTHENTICATE_PATH = '/etcdserverpb.Auth/Authenticate'
 /** The timeout of one login attempt, which all waiting calls share. */
@@ -25,10 +26,10 @@ const LOGIN_MS = 10_000
  */
 const PLACEHOLDER_TOKEN = 'none'
 /** The etcd errors that a new token resolves. */
-const TOKEN_REFUSALS: ReadonlySet<string> = new Set([
-  'invalid auth token',
-  'revision of auth store is old',
-  'user name is empty',
+const TOKEN_REFUSALS: ReadonlySet<EtcdReason> = new Set([
+  'invalidToken',
+  'oldAuthRevision',
+  'userEmpty',
 ])
 const TOKEN_REFUSED = undone('the member did not accept the token of the last login')
 const LOGIN_LATE = undone('no answer to the login came in time')
@@ -120,7 +121,7 @@ class LoginChannel implements Channel {
       maybeRenewToken: (refusal) => {
         if (begun === undefined) return false
         // etcd 3.4 reports a watch call's expired token as a missing permission.
-        const isOld = begun.token !== this.#token && sentenceOf(refusal) === 'permission denied'
+        const isOld = begun.token !== this.#token && reasonOf(refusal) === 'permissionDenied'
         return isOld || this.#maybeForget(begun.token, refusal)
       },
     }
@@ -132,7 +133,7 @@ class LoginChannel implements Channel {
 
   /** Returns true if the token was refused. Calls that were refused together cause one login. */
   #maybeForget(token: string, refusal: string): boolean {
-    if (refusal === '' || !TOKEN_REFUSALS.has(sentenceOf(refusal))) return false
+    if (!TOKEN_REFUSALS.has(reasonOf(refusal))) return false
     if (this.#token === token) this.#token = undefined
     return true
   }
@@ -178,8 +179,7 @@ class LoginChannel implements Channel {
 function loginOf(reply: Reply): Login {
   const { code, message } = reply.status
   if (code === CODES.ok) return tokenIn(reply.message ?? new Uint8Array(0))
-  const isOff =
-    code === CODES.unimplemented || sentenceOf(message) === 'authentication is not enabled'
+  const isOff = code === CODES.unimplemented || reasonOf(message) === 'authNotEnabled'
   if (isOff) return PLACEHOLDER_TOKEN
   if (mayHaveHappened(errorOf(reply))) return { status: undone(`the login failed: ${message}`) }
   return { status: reply.status, isUnsent: reply.isUnsent === true }

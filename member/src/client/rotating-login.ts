@@ -3,9 +3,9 @@
 // account until the new one works, and reports a wrong password as a reason to retry.
 
 import { CODES, status, type Status } from '../net/grpc/status.ts'
+import { reasonOf } from './etcd-messages.ts'
 import type { ClientDependencies } from './rpc-client.ts'
 import type { Channel, Listener, Reply, SendOptions, StreamingCall } from './channel.ts'
-import { sentenceOf, WRONG_PASSWORD } from './failures.ts'
 import { type Account, withLogin } from './login.ts'
 import { MEMBER_LIST } from './methods.ts'
 
@@ -125,7 +125,7 @@ export class RotatingLogin implements Channel {
   }
 
   #noteRefusal(session: Session, { message }: Status): boolean {
-    if (message === '' || sentenceOf(message) !== WRONG_PASSWORD) return false
+    if (reasonOf(message) !== 'wrongPassword') return false
     session.refusedUntilMs = this.#dependencies.clock.monotonicMs() + RETRY_MS
     return true
   }

@@ -27,6 +27,8 @@ export interface SettingRow extends SettingNames {
   readonly accepted: string
   /** With 'none', the setting applies only to a standalone process or to the operator. */
   readonly embedded: SettingType | 'none'
+  /** True for a duration that 0 turns off. */
+  readonly isOffAtZero?: true
   /** A setting that depends on others omits these two, and config.ts reads it with its own code. */
   readonly parse?: (text: string) => Parsed<unknown>
   readonly defaultValue?: unknown
@@ -48,6 +50,7 @@ export interface SettingRow extends SettingNames {
 
 interface Scalar<T> extends Pick<SettingRow, 'fallback' | 'accepted'> {
   readonly embedded: SettingType
+  readonly isOffAtZero?: true
   readonly parse: (text: string) => Parsed<T>
   readonly defaultValue: T
 }
@@ -86,6 +89,7 @@ export function durationOrOff(defaultValue: number, range: Range): Scalar<number
   const from = range.min === 0 ? 'a duration up' : durationText(range.min)
   return {
     ...on,
+    isOffAtZero: true,
     accepted: `0 (off), or ${from} to ${durationText(range.max)}`,
     parse: (text) => {
       const parsed = parseDuration(text === '0' ? '0s' : text)

@@ -4,6 +4,7 @@
 import { invariant } from '../../../lib/assert.ts'
 import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { hasReason } from '../client/failures.ts'
 import {
   type Compare,
   newDeleteRangeRequest,
@@ -532,7 +533,7 @@ function isKey(value: Key | { readonly prefix: Key }): value is Key {
 
 /** The server refuses a put that keeps the lease of a missing key, and with it the transaction. */
 function explainMissingKey(cause: unknown): never {
-  if (!(cause instanceof RaftbaseError) || cause.message !== 'key not found') throw cause
+  if (!hasReason(cause, 'keyNotFound')) throw cause
   const message =
     'nothing was written, because a key that is put with keepTtl does not exist or has expired: create it with ttlSeconds'
   throw new RaftbaseError('NOT_FOUND', message, { details: { field: 'keepTtl' }, cause })

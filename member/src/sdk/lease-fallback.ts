@@ -5,6 +5,7 @@
 import { Buffer } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { hasReason } from '../client/failures.ts'
 import type { RpcClient, SharedLease } from '../client/rpc-client.ts'
 import { LEASE_GRANT, RANGE, TIME_TO_LIVE, TXN } from '../client/methods.ts'
 import {
@@ -148,7 +149,7 @@ export class LeaseFallback {
     try {
       await this.#rpc.call(LEASE_GRANT, { ID: lease.id, TTL }, timeout.call)
     } catch (error) {
-      if (!(error instanceof RaftbaseError) || error.message !== 'lease already exists') throw error
+      if (!hasReason(error, 'leaseExists')) throw error
     }
     lease.isGranted = true
     return lease.id

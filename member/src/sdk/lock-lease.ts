@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import type { RpcClient } from '../client/rpc-client.ts'
-import { isTransient } from '../client/failures.ts'
+import { hasReason, isTransient } from '../client/failures.ts'
 import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE } from '../client/methods.ts'
 import { checkpointedLeaseId } from '../wire/lease-id.ts'
 import { isDiskFailure, type Loss } from './lock-loss.ts'
@@ -119,7 +119,7 @@ export class Lease {
     const request = { ID: checkpointedLeaseId(random), TTL: BigInt(ttlSeconds) }
     const { signal } = this.#stopGrant
     const { ID, TTL } = await this.#rpc.call(GRANT, request, { signal }).catch((error: unknown) => {
-      if (!(error instanceof Error) || error.message !== 'lease already exists') throw error
+      if (!hasReason(error, 'leaseExists')) throw error
       // The lease may be another program's. This code makes the caller start over.
       throw new RaftbaseError('OUTCOME_UNKNOWN', 'the ID of a new lease is in use', {
         cause: error,

@@ -5,6 +5,7 @@ import http from 'node:http'
 import https from 'node:https'
 import type { LookupFunction } from 'node:net'
 import { systemClock } from '../../../../lib/clock.ts'
+import { isFromOtherPort } from '../../wire/other-port.ts'
 import type { Nodes, Problem, Status } from '../../wire/rest-contract.ts'
 import { objectOf, problemOf, type RestResponse } from './body.ts'
 import { isCut, speaksTls } from './connection-errors.ts'
@@ -55,13 +56,10 @@ export function isAuthRefusal(error: unknown): error is ProblemError {
   return error.problem.code === 'UNAUTHENTICATED' || error.problem.code === 'PERMISSION_DENIED'
 }
 
-/**
- * True if a member's REST API lacks the route, as that of an earlier release may. The client and
- * probe ports of every release respond with the same code, and only their message differs.
- */
+/** True if a member's REST API lacks the route, as that of an earlier release may. */
 export function lacksRoute(error: unknown): boolean {
   if (!(error instanceof ProblemError)) return false
-  return error.problem.code === 'ROUTE_NOT_FOUND' && !error.message.startsWith('this port serves')
+  return error.problem.code === 'ROUTE_NOT_FOUND' && !isFromOtherPort(error.problem)
 }
 
 /** No member received the request: either nothing was sent, or the server is not a member. */

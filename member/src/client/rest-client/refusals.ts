@@ -75,6 +75,7 @@ const SENTENCES: Readonly<Record<string, Sentence>> = {
 function describeFileError({
   code,
   detail,
+  reason,
   file,
   path,
   directory,
@@ -83,7 +84,7 @@ function describeFileError({
 }: Failure): string | undefined {
   const name = file ?? path ?? directory
   if (typeof name !== 'string') return undefined
-  if (detail === 'file exists') return `${name} exists already: --force replaces it`
+  if (reason === 'fileExists') return `${name} exists already: --force replaces it`
   if (code === 'SNAPSHOT_CORRUPT') {
     if (offset === undefined) return `${name} ${detail}`
     return `${name} is damaged (${detail} at byte ${show(offset)}): copy it again, byte for byte`

@@ -6,6 +6,7 @@ import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { REVOCATION_BYTES_MAX } from '../../../../lib/pki/revocation.ts'
 import { type FileContents, WatchedFiles } from '../../../../lib/config/watched-files.ts'
+import { LOG_EVENTS } from '../../../../lib/telemetry/log-events.ts'
 import {
   type CertificateWithKey,
   pathsOf,
@@ -115,7 +116,7 @@ export class TlsHolder {
       const problem = read.problems.map(describe).join('; ')
       if (problem === this.#problem) return
       this.#problem = problem
-      log.warn({ use, problem }, 'new certificates cannot be used, keeping the previous ones')
+      log.warn({ use, problem }, LOG_EVENTS.unusableCertificates)
       return
     }
     this.#problem = undefined
@@ -139,8 +140,7 @@ export class TlsHolder {
       message,
     )
     const weaknesses = weaknessesOf(this.#material, { files, isMutual, nowMs: clock.wallMs() })
-    if (weaknesses.length > 0)
-      log.warn({ use, weaknesses }, 'certificates will be refused or distrusted')
+    if (weaknesses.length > 0) log.warn({ use, weaknesses }, LOG_EVENTS.weakCertificates)
   }
 }
 

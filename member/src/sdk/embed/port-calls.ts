@@ -3,6 +3,7 @@
 // event loop is blocked.
 
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
+import { reasonOf } from '../../client/etcd-messages.ts'
 import type { Accept, Call, CallHandler } from '../../net/grpc/connection.ts'
 import { PREFIX_BYTES } from '../../net/grpc/message-reader.ts'
 import { FAILURE, type Status, status } from '../../net/grpc/status.ts'
@@ -20,7 +21,6 @@ const AUTH_JUST_ENABLED: Status = {
   ...status('unavailable', 'authentication was turned on meanwhile'),
   isUndone: true,
 }
-const NO_USER = 'user name is empty'
 
 interface PortOptions {
   /** True if the calls need no credentials. */
@@ -130,7 +130,7 @@ class PortCall implements Call {
     if (this.#isClosed) return
     const last = message?.subarray(PREFIX_BYTES)
     const finalStatus =
-      this.isTrusted && ending.message.endsWith(NO_USER) ? AUTH_JUST_ENABLED : ending
+      this.isTrusted && reasonOf(ending.message) === 'userEmpty' ? AUTH_JUST_ENABLED : ending
     this.#outbox.send({ type: 'end', id: this.#id, status: finalStatus, message: last })
     this.close()
   }

@@ -3,7 +3,8 @@
 
 import type { Worker } from 'node:worker_threads'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
-import { errorOf, MEMBER_REMOVED } from '../../client/failures.ts'
+import { MEMBER_REMOVED } from '../../client/etcd-messages.ts'
+import { errorOf } from '../../client/failures.ts'
 import { CODES, status, type Status } from '../../net/grpc/status.ts'
 import { inMicrotask, Outbox, type Schedule } from './outbox.ts'
 import type { FromMember, ToMember } from './port-messages.ts'

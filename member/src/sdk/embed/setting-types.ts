@@ -41,7 +41,7 @@ export function acceptedOf(name: EmbeddedSetting): string {
 
 /** A duration needs a unit and is therefore text, but the 0 that turns it off may be a number. */
 export function acceptsZero(name: EmbeddedSetting): boolean {
-  return rowOf(name).embedded === 'text' && rowOf(name).accepted.startsWith('0 ')
+  return rowOf(name).isOffAtZero === true
 }
 
 export function isOfType(name: EmbeddedSetting, value: unknown): boolean {

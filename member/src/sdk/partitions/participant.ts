@@ -3,6 +3,7 @@
 // Only the table starts work, so a lost response changes nothing (docs/decisions/storage.md#0089).
 
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { hasReason } from '../../client/failures.ts'
 import { type RpcClient, closedError } from '../../client/rpc-client.ts'
 import { TXN } from '../../client/methods.ts'
 import type { TxnRequest } from '../../wire/kv.gen.ts'
@@ -268,7 +269,7 @@ export class Participant implements LeaseUser {
 
   #delayAfter(error: unknown, { ended }: Term): number {
     if (shouldKeepWaiting(error, false)) return RETRY_MS
-    if (/too many operations/.test(String(error)) && this.#batchSize > 1) {
+    if (hasReason(error, 'tooManyOps') && this.#batchSize > 1) {
       this.#batchSize = Math.floor(this.#batchSize / 2)
       return 0
     }

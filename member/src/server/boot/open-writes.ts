@@ -1,6 +1,7 @@
 // Warns of ports at which any client on the network can write. The member calls it once, when it
 // first becomes ready, because only then does it know whether authentication is enabled.
 
+import { LOG_EVENTS } from '../../../../lib/telemetry/log-events.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { areTwins, type HostPort, isWildcard, type ListenAddress } from '../../config/address.ts'
 import type { MemberConfig } from '../../config/config.ts'
@@ -19,7 +20,7 @@ export function warnOfOpenWrites(
   if (hasUsers || flags.length === 0) return
   log.warn(
     { cure: `start with ${flags.join(' ')}, or require client certificates or users` },
-    'serving writes on every address without TLS or users',
+    LOG_EVENTS.openWrites,
   )
 }
 

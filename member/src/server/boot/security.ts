@@ -3,6 +3,7 @@
 
 import { systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { LOG_EVENTS } from '../../../../lib/telemetry/log-events.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Registry } from '../../../../lib/telemetry/metrics.ts'
 import { type CertificateRefusal, isValidFor } from '../../../../lib/tls/validation.ts'
@@ -178,7 +179,7 @@ function warnOfNames(config: MemberConfig, opened: OpenedUses, log: Logger): voi
     )
     if (missing.length === 0) continue
     const certificate = server?.leaf.subjectAltName
-    log.warn({ use: name, missing, certificate }, 'certificate is not valid for advertised hosts')
+    log.warn({ use: name, missing, certificate }, LOG_EVENTS.hostsNotCertified)
   }
   if (opened.peer !== undefined && !config.listenPeer.some(({ isSecure }) => isSecure)) {
     const peerUrls = config.listenPeer.map(({ url }) => url)
@@ -249,7 +250,7 @@ function rejectionLogger(log: Logger): (rejection: Rejection) => void {
     // A client that connects and leaves at once is only probing the port.
     const isProbe = reason === 'handshake' && rejection.got === 'ECONNRESET'
     if (isProbe || (before !== undefined && nowMs - before < REJECTION_LOG_PERIOD_MS)) {
-      log.debug(rejection, 'rejected connection on client endpoint')
+      log.debug(rejection, LOG_EVENTS.clientRejected)
       return
     }
     loggedAtMs.delete(about)
@@ -258,7 +259,7 @@ function rejectionLogger(log: Logger): (rejection: Rejection) => void {
       if (loggedAtMs.size <= REJECTIONS_MAX) break
       loggedAtMs.delete(oldest)
     }
-    log.warn(rejection, 'rejected connection on client endpoint')
+    log.warn(rejection, LOG_EVENTS.clientRejected)
   }
 }
 

@@ -18,6 +18,7 @@ import type { Account } from '../../net/budget/account.ts'
 import { chargeResponse } from '../../net/budget/responses.ts'
 import { verifiedCommonName } from '../../net/tls/common-name.ts'
 import type { ServePlain, PlainHeaders, PlainRequest } from '../../net/grpc/connection.ts'
+import { otherPortDetail } from '../../wire/other-port.ts'
 import type { GrpcServer } from '../etcd-api/server.ts'
 import type { Service } from '../../net/listener/listener.ts'
 import { serveEndpoint, type EndpointOptions } from './endpoints.ts'
@@ -62,7 +63,7 @@ const FAILURE = problem(500, 'INTERNAL', 'internal error in the member; see its 
 const ONLY_GRPC = problem(
   404,
   'ROUTE_NOT_FOUND',
-  'this port serves only gRPC; HTTP is served at -listen-client-http-urls',
+  otherPortDetail('only gRPC; HTTP is served at -listen-client-http-urls'),
 )
 
 /** Returns the servers of one client URL, for a `Listener`. */
@@ -254,7 +255,7 @@ async function respond(
     ...(options.hasGateway ? ['as JSON under /v3'] : []),
   ]
   const served = ways.length === 0 ? 'probes' : `API, ${ways.join(' and ')}, and its probes`
-  const detail = `this port serves etcd's ${served}; the REST API is at ${apiUrl}`
+  const detail = otherPortDetail(`etcd's ${served}; the REST API is at ${apiUrl}`)
   return problem(404, 'ROUTE_NOT_FOUND', detail)
 }
 

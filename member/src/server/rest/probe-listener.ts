@@ -12,6 +12,7 @@ import type { Registry } from '../../../../lib/telemetry/metrics.ts'
 import type { ByteBudget } from '../../net/budget/byte-budget.ts'
 import { chargeResponse } from '../../net/budget/responses.ts'
 import type { MemberNode } from '../../store/node/facade.ts'
+import { otherPortDetail } from '../../wire/other-port.ts'
 import type { Application } from './application.ts'
 import { type BufferedResponse, problemResponse } from './errors.ts'
 import {
@@ -71,7 +72,7 @@ function respondTo(
   const probe = PROBES.get(path)
   if (probe === undefined) {
     const details = { accepted: [...PROBES.keys()].join(', ') }
-    const message = 'this port serves probes and metrics only; the REST API is at -api-addr'
+    const message = otherPortDetail('probes and metrics only; the REST API is at -api-addr')
     return problemResponse(new RaftbaseError('ROUTE_NOT_FOUND', message, { details }))
   }
   if (method !== 'GET' && method !== 'HEAD') {

@@ -2,6 +2,7 @@
 // properties. Leader Completeness (§5.4): a new leader has all of these entries. State Machine
 // Safety (§5.4.3), first half: no two members commit different entries at the same index.
 
+import { LOG_EVENTS } from '../../../../lib/telemetry/log-events.ts'
 import type { Status } from '../../store/raft/ready.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
@@ -36,7 +37,7 @@ export class CommittedLog implements Checker {
   }
 
   onLog(member: SimMember, fields: Readonly<Record<string, unknown>>, message: string): void {
-    if (message !== 'role changed' || fields['to'] !== 'leader') return
+    if (message !== LOG_EVENTS.roleChanged || fields['to'] !== 'leader') return
     const raft = member.member?.driver.raft
     if (raft === undefined) return
     const ledTerm = fields['term'] as number

@@ -2,6 +2,7 @@
 // have the same state, byte for byte (HASH). States are compared periodically during the run, and
 // for all members at its end.
 
+import { LOG_EVENTS } from '../../../../lib/telemetry/log-events.ts'
 import type { SimMember } from '../member.ts'
 import { CheckFailure, type Checker, type View } from './checker.ts'
 import type { Operation } from './history.ts'
@@ -25,7 +26,7 @@ export class StateMachineSafety implements Checker {
 
   /** The members' own state check must not find a difference either. */
   onLog(member: SimMember, fields: Readonly<Record<string, unknown>>, message: string): void {
-    if (message !== 'members hold different states') return
+    if (message !== LOG_EVENTS.statesDiffer) return
     throw new CheckFailure(this.name, `${member.name} says: ${message} ${JSON.stringify(fields)}`)
   }
 

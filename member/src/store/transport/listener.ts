@@ -4,6 +4,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { TimerHandle, Timers } from '../../../../lib/clock.ts'
+import { LOG_EVENTS } from '../../../../lib/telemetry/log-events.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import type { CertificateRefusal } from '../../../../lib/tls/validation.ts'
 import type { HandshakeFailure, RefusedCaller } from '../../net/tls/secure-server.ts'
@@ -349,9 +350,9 @@ export class PeerListener {
     const isProbe = reason === 'handshake' && refusal.got === 'ECONNRESET'
     const about = [remoteAddress, certificate?.fingerprint256, reason, detail].join(' ')
     if (isProbe || !this.#isNewRefusal(about, '')) {
-      log.debug(fields, 'rejected connection on peer endpoint')
+      log.debug(fields, LOG_EVENTS.peerRejected)
     } else {
-      log.warn(fields, 'rejected connection on peer endpoint')
+      log.warn(fields, LOG_EVENTS.peerRejected)
     }
   }
 }

@@ -182,7 +182,9 @@ async function refuseToReplace({ fs, path, replaces }: SaveOptions): Promise<voi
     if (hasCode(error, 'NOT_FOUND')) return
     throw error
   }
-  throw new RaftbaseError('INVALID_ARGUMENT', 'file exists', { details: { file: path } })
+  throw new RaftbaseError('INVALID_ARGUMENT', 'file exists', {
+    details: { file: path, reason: 'fileExists' },
+  })
 }
 
 /**

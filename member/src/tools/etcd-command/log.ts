@@ -6,6 +6,7 @@ import { openSync, writeSync } from 'node:fs'
 import { isatty } from 'node:tty'
 import { getCallSites } from 'node:util'
 import { systemClock, systemTimers } from '../../../../lib/clock.ts'
+import { LOG_EVENTS } from '../../../../lib/telemetry/log-events.ts'
 import { LOG_LEVELS, type LogLevel } from '../../../../lib/telemetry/log-level.ts'
 import { LogWriter, standardErrorWriter } from '../../../../lib/telemetry/log-writer.ts'
 import { createLogger, type Logger } from '../../../../lib/telemetry/logger.ts'
@@ -32,7 +33,9 @@ const OUTPUTS_MAX = 8
 const CALLER_DEPTH = 4
 
 /** Maps raftbase's messages to the ones of etcd that tools look for. */
-const MESSAGES: ReadonlyMap<unknown, string> = new Map([['start failed', 'discovery failed']])
+const MESSAGES: ReadonlyMap<unknown, string> = new Map([
+  [LOG_EVENTS.startFailed, 'discovery failed'],
+])
 
 /** Adds problems with the log's flags to `found`, and uses their defaults instead. */
 export function openLog(given: Given, found: Findings): EtcdLog {
@@ -62,11 +65,12 @@ export function etcdLine(
   { format, caller }: { readonly format: Format; readonly caller: string },
 ): string {
   const { level, ts, msg, err, remoteAddress, ...rest } = JSON.parse(line) as Line
+  const isRejection = msg === LOG_EVENTS.clientRejected || msg === LOG_EVENTS.peerRejected
   const head = { level, ts: ts.replace(/Z$/, '000Z'), caller, msg: MESSAGES.get(msg) ?? msg }
   const fields = {
     ...rest,
     ...(remoteAddress === undefined ? {} : { 'remote-addr': remoteAddress }),
-    ...(msg.startsWith('rejected connection') ? { error: rest['detail'] ?? rest['reason'] } : {}),
+    ...(isRejection ? { error: rest['detail'] ?? rest['reason'] } : {}),
     ...(err === undefined ? {} : errorFields(err)),
   }
   if (format === 'json') return `${JSON.stringify({ ...head, ...fields })}\n`

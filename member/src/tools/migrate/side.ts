@@ -4,6 +4,7 @@
 
 import { type Clock, pause, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { type EtcdReason, mentions } from '../../client/etcd-messages.ts'
 import { SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import type { Channel, StreamingCall, Listener } from '../../client/channel.ts'
 import type { Credentials } from '../../client/credentials.ts'
@@ -38,23 +39,23 @@ const FIRST_CONTACT_MS = 5000
 const PAUSE_MS_MIN = 50
 const PAUSE_MS_MAX = 1000
 
-const TRANSIENT = /too many requests|context (deadline exceeded|canceled)/
+const TRANSIENT: readonly EtcdReason[] = ['tooManyRequests', 'deadlineExceeded', 'canceled']
 
-/** etcd's refusals differ only in their messages. FLAG stands for `--from` or `--to`. */
-const REFUSALS: readonly (readonly [RegExp, ErrorCode, remedy?: string])[] = [
-  [/revision has been compacted/, 'REVISION_COMPACTED'],
-  [/too many operations|request is too large|message larger than max/, 'REQUEST_TOO_LARGE'],
-  [/lease not found/, 'NOT_FOUND'],
-  [/lease already exists/, 'CONDITION_FAILED'],
-  [/space exceeded/, 'NO_SPACE', 'raise its --quota-backend-bytes, and disarm its alarm'],
-  [/corrupt cluster/, 'CLUSTER_CORRUPT'],
-  [/not supported for learner/, 'NOT_READY', 'give FLAG the client URLs of voters'],
-  [/not capable/, 'LEVEL_UNSUPPORTED'],
-  [/unknown (service|method)/, 'ROUTE_NOT_FOUND'],
-  [/user name is empty/, 'UNAUTHENTICATED', 'give FLAG-user and FLAG-password-file'],
-  [/authentication failed/, 'UNAUTHENTICATED', 'check FLAG-user and its password'],
+/** In a remedy, FLAG stands for `--from` or `--to`. */
+const REFUSALS: readonly (readonly [readonly EtcdReason[], ErrorCode, remedy?: string])[] = [
+  [['compacted'], 'REVISION_COMPACTED'],
+  [['tooManyOps', 'tooLarge', 'messageTooLarge'], 'REQUEST_TOO_LARGE'],
+  [['anyLeaseNotFound'], 'NOT_FOUND'],
+  [['leaseExists'], 'CONDITION_FAILED'],
+  [['noSpace'], 'NO_SPACE', 'raise its --quota-backend-bytes, and disarm its alarm'],
+  [['corrupt'], 'CLUSTER_CORRUPT'],
+  [['learner'], 'NOT_READY', 'give FLAG the client URLs of voters'],
+  [['notCapable'], 'LEVEL_UNSUPPORTED'],
+  [['unknownService', 'unknownMethod'], 'ROUTE_NOT_FOUND'],
+  [['userEmpty'], 'UNAUTHENTICATED', 'give FLAG-user and FLAG-password-file'],
+  [['wrongPassword', 'noPassword'], 'UNAUTHENTICATED', 'check FLAG-user and its password'],
   [
-    /permission denied|user name not found/,
+    ['permissionDenied', 'userNotFound'],
     'PERMISSION_DENIED',
     'give FLAG-user one with the role root',
   ],
@@ -161,7 +162,7 @@ export class Side {
 
   #refusal({ message }: Status): RaftbaseError {
     const [, code = 'INVALID_ARGUMENT', remedy] =
-      REFUSALS.find(([text]) => text.test(message)) ?? []
+      REFUSALS.find(([reasons]) => mentions(message, reasons)) ?? []
     const advice = remedy === undefined ? '' : `; ${remedy.replaceAll('FLAG', this.#flag)}`
     const sentence = `the ${this.name} says "${message}"${advice}`
     return new RaftbaseError(code, sentence)
@@ -170,5 +171,5 @@ export class Side {
 
 function isTransient({ code, message }: Status): boolean {
   const codes: readonly number[] = [CODES.unavailable, CODES.deadlineExceeded, CODES.canceled]
-  return codes.includes(code) || TRANSIENT.test(message)
+  return codes.includes(code) || mentions(message, TRANSIENT)
 }

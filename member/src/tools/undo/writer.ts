@@ -2,6 +2,7 @@
 // compare-and-swap, so a batch whose response was lost can be sent again.
 
 import { hasCode } from '../../../../lib/errors.ts'
+import { hasReason } from '../../client/failures.ts'
 import { unchanged } from '../../sdk/compares.ts'
 import { EXPIRING_TXN, TXN } from '../../client/methods.ts'
 import { withDeadlines } from '../../client/bulk/deadlines.ts'
@@ -139,12 +140,7 @@ export class Writer {
       this.#bytesMax = Math.min(this.#bytesMax, bytes / 2)
       return true
     }
-    // etcd's API has no code for this refusal, only its message.
-    if (
-      !hasCode(error, 'INVALID_ARGUMENT') ||
-      !/too many operations|max-txn-ops/.test(String(error))
-    )
-      return false
+    if (!hasReason(error, 'tooManyOps')) return false
     this.#keysMax = Math.min(this.#keysMax, Math.ceil(batch.length / 2))
     return true
   }

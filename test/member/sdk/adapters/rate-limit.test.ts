@@ -1,14 +1,13 @@
 // Tests the three rate limiters with their libraries, on an in-memory member whose time the test moves.
 
 import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
 import { fastifyRateLimit, type RateLimitPluginOptions } from '@fastify/rate-limit'
 import express from 'express'
 import { type Options, rateLimit } from 'express-rate-limit'
 import { fastify, type FastifyInstance } from 'fastify'
 import { RateLimiterMemory, RateLimiterRes, RateLimiterUnion } from 'rate-limiter-flexible'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { MEMBER_REMOVED } from '../../../../member/src/client/failures.ts'
+import { MEMBER_REMOVED } from '../../../../member/src/client/etcd-messages.ts'
 import { status } from '../../../../member/src/net/grpc/status.ts'
 import {
   type ExpressRateLimitOptions,

@@ -26,7 +26,6 @@ const TUNABLE: ReadonlySet<string> = new Set(
   SETTING_ROWS.filter(({ isTunable }) => isTunable).map(({ name }) => camelCase(name)),
 )
 
-const UNKNOWN_SETTING = /not defined|not support|not a setting/
 const TOO_OLD = `the raftbase ${VERSION} in this program is too old for the operator: build the image with the operator's version of raftbase`
 
 type Sources = Pick<ConfigSources, 'argv' | 'environment' | 'workingDirectory'>
@@ -101,7 +100,7 @@ function malformedFlags(cause?: unknown): RaftbaseError {
 }
 
 function refusal(problems: readonly ConfigProblem[]): RaftbaseError {
-  const unknown = problems.filter(({ reason }) => UNKNOWN_SETTING.test(reason))
+  const unknown = problems.filter(({ isUnknown }) => isUnknown === true)
   const message =
     unknown.length > 0
       ? `${TOO_OLD} (it does not know ${unknown.map(({ field }) => field).join(', ')})`

@@ -5,6 +5,7 @@
 
 import type { Clock, Timers } from '../../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
+import { LOG_EVENTS } from '../../../../../lib/telemetry/log-events.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
 import type { ApplyResult } from '../../apply/state-machine.ts'
 import type { PeerMessage } from '../../../wire/raft-message.ts'
@@ -513,7 +514,7 @@ export class Driver implements TransportHandler {
   // The disk
 
   #onSpace(isFull: boolean): void {
-    if (isFull) this.#options.log.error('no space left on the disk, waiting for it')
+    if (isFull) this.#options.log.error(LOG_EVENTS.diskFull)
     else this.#options.log.info('there is space on the disk again')
   }
 

@@ -2,6 +2,7 @@
 // all variable data is in fields.
 
 import { unreachable } from '../../../../../lib/assert.ts'
+import { LOG_EVENTS } from '../../../../../lib/telemetry/log-events.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
 import type { TraceEvent } from '../../raft/trace.ts'
 import { olderThanAcknowledged } from '../start/lost-disk-errors.ts'
@@ -17,8 +18,8 @@ export function logTrace(log: Logger, event: TraceEvent): void {
       // A pre-vote changes nothing that peers see, and a follower that keeps retrying would fill
       // the log.
       if (to === 'preCandidate' || from === 'preCandidate')
-        log.debug({ from, to, term, reason }, 'role changed')
-      else log.info({ from, to, term, reason }, 'role changed')
+        log.debug({ from, to, term, reason }, LOG_EVENTS.roleChanged)
+      else log.info({ from, to, term, reason }, LOG_EVENTS.roleChanged)
       return
     }
     case 'leaderChanged': {

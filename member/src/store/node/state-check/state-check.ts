@@ -4,6 +4,7 @@
 // through the log.
 
 import type { TimerHandle } from '../../../../../lib/clock.ts'
+import { LOG_EVENTS } from '../../../../../lib/telemetry/log-events.ts'
 import { ALARM_LEVEL } from '../../apply/request.ts'
 import type { MemberId } from '../../../wire/raft-types.ts'
 import type { HashReport, HashWanted } from '../../transport/transport.ts'
@@ -212,7 +213,7 @@ export class StateCheck {
       [...round.reports].map(([one, { hash }]) => [members.get(one)?.name || one, hash]),
     )
     const fields = { index: round.id.index, result, hashes }
-    if (new Set(Object.values(hashes)).size > 1) log.error(fields, 'members hold different states')
+    if (new Set(Object.values(hashes)).size > 1) log.error(fields, LOG_EVENTS.statesDiffer)
     else log.debug(fields, 'states compared')
     // Under the alarm a person decides which copy is good, so none is given up.
     const isAlarmed = alarms.has('CORRUPT')

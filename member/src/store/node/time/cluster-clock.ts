@@ -4,6 +4,7 @@
 // linearizability never do.
 
 import type { Clock } from '../../../../../lib/clock.ts'
+import { LOG_EVENTS } from '../../../../../lib/telemetry/log-events.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import type { MemberId } from '../../../wire/raft-types.ts'
@@ -144,7 +145,7 @@ export class ClusterClock {
     const isSkewed = Math.abs(aheadMs) >= (this.#isSkewed ? TOLERANCE_MS / 2 : TOLERANCE_MS)
     if (isSkewed === this.#isSkewed) return
     this.#isSkewed = isSkewed
-    if (isSkewed) log.warn({ aheadMs }, 'the clock differs from the cluster time: check NTP')
+    if (isSkewed) log.warn({ aheadMs }, LOG_EVENTS.clockSkew)
     else log.info({ aheadMs }, 'the clock agrees with the cluster time again')
   }
 }
