@@ -56,7 +56,7 @@ export interface MemberOptions {
   readonly logins: LoginOptions | undefined
   readonly fs: FileSystem
   /** Measures the disk of the log and never rejects. Without it, only ENOSPC shows a full disk. */
-  readonly measureDisk?: () => Promise<DiskCapacity | undefined>
+  readonly measureDisk?: (() => Promise<DiskCapacity | undefined>) | undefined
   readonly transport: Transport
   readonly clock: Clock
   /**
@@ -67,7 +67,7 @@ export interface MemberOptions {
   readonly timers: Timers
   readonly prng: Prng
   readonly log: Logger
-  readonly metrics?: NodeObserver
+  readonly metrics?: NodeObserver | undefined
   /** The ID of this process: 16 hex digits, new at each start. */
   readonly origin: string
   /**

@@ -3,20 +3,40 @@
 // this code unchanged.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import type { ApplyOutcome, StateMachine, ApplyResult } from '../apply/state-machine.ts'
-import { ROOT, OWN_WORK } from './auth-node.ts'
+import type { ApplyOutcome, StateMachine } from '../apply/state-machine.ts'
+import { ROOT } from './auth-node.ts'
 import type { HardState, MemberId, SoftState, Term } from '../../wire/raft-types.ts'
-import { type InitialState, RawNode } from '../raft/raw-node.ts'
-import { Access } from './auth/access.ts'
+import type { InitialState } from '../raft/raw-node.ts'
+import type { Access } from './auth/access.ts'
 import { Applier } from './loop/applier.ts'
-import { AutoCompactor } from './cluster/auto-compactor.ts'
-import { ClusterChanges } from './cluster/cluster-changes.ts'
-import { Driver, type DriverOptions } from './loop/driver.ts'
-import { Exporter } from './snapshots/exporter.ts'
-import { LostDiskDetector } from './start/lost-disk-detector.ts'
-import { BootstrapGate, mustQueryInitialPeers } from './start/bootstrap-gate.ts'
-import { FirstLevel } from './cluster/first-level.ts'
-import { LogFeed } from './feed/log-feed.ts'
+import type { AutoCompactor } from './cluster/auto-compactor.ts'
+import type { ClusterChanges } from './cluster/cluster-changes.ts'
+import type { Driver } from './loop/driver.ts'
+import {
+  type Queues,
+  createQueues,
+  createTicker,
+  createDriver,
+  createAccess,
+  createGate,
+  createSnapshotter,
+  createPublisher,
+  createFirstLevel,
+  createRequests,
+  createLeases,
+  createAutoCompactor,
+  createExpirer,
+  createStateCheck,
+  createLogFeed,
+  createExporter,
+  createMembership,
+  createClusterChanges,
+} from './member-parts.ts'
+import type { Exporter } from './snapshots/exporter.ts'
+import type { LostDiskDetector } from './start/lost-disk-detector.ts'
+import { type BootstrapGate, mustQueryInitialPeers } from './start/bootstrap-gate.ts'
+import type { FirstLevel } from './cluster/first-level.ts'
+import type { LogFeed } from './feed/log-feed.ts'
 import type { LogPage, LogRequest } from './log-page.ts'
 import type { Identity } from './identity.ts'
 import type {
@@ -44,18 +64,17 @@ import {
   finalizeResult,
   getResult,
   putResult,
-  finalizedLevel,
 } from './requests/outcomes.ts'
 import { LeaderWatch } from './cluster/leader-watch.ts'
-import { Leases } from './requests/leases.ts'
-import { Membership, type MembershipCall } from './cluster/membership.ts'
-import { Publisher } from './cluster/publisher.ts'
-import { type Recovered, recordIdentity, recover, restoreState } from './start/recovery.ts'
-import { Requests } from './requests/requests.ts'
+import type { Leases } from './requests/leases.ts'
+import type { Membership, MembershipCall } from './cluster/membership.ts'
+import type { Publisher } from './cluster/publisher.ts'
+import { type Recovered, recover } from './start/recovery.ts'
+import type { Requests } from './requests/requests.ts'
 import type { MemberView, ServingMember } from './facade.ts'
-import { Snapshotter } from './snapshots/snapshotter.ts'
-import { StateCheck } from './state-check/state-check.ts'
-import { Expirer } from './time/expirer.ts'
+import type { Snapshotter } from './snapshots/snapshotter.ts'
+import type { StateCheck } from './state-check/state-check.ts'
+import type { Expirer } from './time/expirer.ts'
 import {
   compactsAtQuota,
   type MemberStatus,
@@ -63,16 +82,11 @@ import {
   memberViews,
   whyNotReady,
 } from './status.ts'
-import { quotaBytesOf, targetBytesOf } from './space.ts'
-import { Ticker } from './loop/ticker.ts'
+import { quotaBytesOf } from './space.ts'
+import type { Ticker } from './loop/ticker.ts'
 import { transferLeader } from './cluster/transfer.ts'
 import { Watching } from './requests/watching.ts'
-import { TIME_LEVEL } from '../apply/request.ts'
 import { retryIfFreed } from '../wal/reclaim-space.ts'
-import { Yielder } from './yielder.ts'
-import { Proposals } from './requests/proposals.ts'
-import { Reads } from './requests/reads.ts'
-import { ClusterClock } from './time/cluster-clock.ts'
 
 export class Member implements MemberView, ServingMember {
   readonly #options: MemberOptions
@@ -118,16 +132,20 @@ export class Member implements MemberView, ServingMember {
   }
 
   private constructor(options: MemberOptions, recovered: Recovered) {
-    const { settings } = options
-    const { identity } = options.directory
+    const { origin, settings, clock, log, metrics } = options
     this.#options = options
     const { stateMachine, raftInitial, ...kept } = recovered
     this.#recovered = kept
     this.#queues = createQueues(options, () => this.#expirer.delaysReads())
+    const { proposals, reads } = this.#queues
     this.#applier = new Applier(
       {
-        ...options,
-        ...this.#queues,
+        proposals,
+        reads,
+        origin,
+        clock,
+        log,
+        metrics,
         tailBytesMax: settings.tailBytesMax,
         onApplied: (entries) => this.#onApplied(entries),
         onOutcome: (outcome) => this.#onOutcome(outcome),
@@ -139,39 +157,39 @@ export class Member implements MemberView, ServingMember {
     this.watching = new Watching(options.timers, stateMachine.store)
     this.#ticker = createTicker(options)
     this.#driver = this.#createDriver(raftInitial)
-    const parts = {
-      id: identity.memberId,
-      driver: this.#driver,
+    const loop = {
+      id: options.directory.identity.memberId,
+      applier: this.#applier,
       ticker: this.#ticker,
-      ...this.#queues,
+      driver: this.#driver,
+      proposals,
+      reads,
       stateMachine: () => this.stateMachine,
       onFailure: (error: unknown) => this.#fail(error),
     }
-    const [wake, isLeader] = [() => this.#driver.wake(), () => this.leader === this.memberId]
-    this.requests = new Requests({ ...options, ...parts, wake, isLeader })
-    const proposing = { ...parts, requests: this.requests }
-    this.access = createAccess(options, proposing)
-    const { lostDiskDetector, gate } = createGate(options, recovered, parts)
+    this.requests = createRequests(options, loop)
+    const core = { ...loop, requests: this.requests }
+    this.access = createAccess(options, core)
+    const { lostDiskDetector, gate } = createGate(options, recovered, core)
     this.lostDiskDetector = lostDiskDetector
     this.#gate = gate
-    this.#snapshotter = createSnapshotter(options, recovered, parts)
-    const exporting = { clusterId: identity.clusterId, isBusy: () => this.pendingCount > 0 }
-    this.exporter = new Exporter({ ...options, ...parts, ...exporting })
-    const stored = { wal: recovered.wal, snapshotter: this.#snapshotter }
-    this.feed = new LogFeed({ ...options, ...parts, ...stored, member: this })
+    const snapshotter = createSnapshotter(options, recovered, core)
+    this.#snapshotter = snapshotter
+    this.exporter = createExporter(options, core, () => this.pendingCount > 0)
+    this.feed = createLogFeed(options, core, { member: this, wal: recovered.wal, snapshotter })
     this.#leaderWatch = new LeaderWatch(options.timers)
-    const confirm = (call: CallOptions) => this.requests.confirm('linearizable', call)
-    this.membership = new Membership({ ...options, ...parts, token: identity.token, confirm })
-    const [isRunning, isRemoved] = [() => this.#state === 'running', () => this.#isRemoved]
-    const changing = { member: this, confirm, isRunning, isRemoved }
-    this.clusterChanges = new ClusterChanges({ ...options, ...changing })
-    this.#compactor = new AutoCompactor({ ...options, ...parts })
-    this.leases = new Leases({ ...options, ...parts })
-    this.firstLevel = createFirstLevel(options, proposing)
-    this.#publisher = createPublisher(options, proposing)
-    this.#expirer = new Expirer({ ...options, ...parts })
-    const checking = { applier: this.#applier, onDiverged: () => this.#onDiverged() }
-    this.stateCheck = new StateCheck({ ...options, ...proposing, ...checking })
+    this.membership = createMembership(options, core)
+    this.clusterChanges = createClusterChanges(options, core, {
+      member: this,
+      isRunning: () => this.#state === 'running',
+      isRemoved: () => this.#isRemoved,
+    })
+    this.#compactor = createAutoCompactor(options, core)
+    this.leases = createLeases(options, core)
+    this.firstLevel = createFirstLevel(options, core)
+    this.#publisher = createPublisher(options, core)
+    this.#expirer = createExpirer(options, core)
+    this.stateCheck = createStateCheck(options, core, () => this.#onDiverged())
   }
 
   get identity(): Identity {
@@ -257,8 +275,12 @@ export class Member implements MemberView, ServingMember {
    * latest after `timeoutMs`.
    */
   transferBeforeStop(timeoutMs: number): Promise<void> {
+    const { settings, clock, timers, log } = this.#options
     return transferBeforeStop({
-      ...this.#options,
+      settings,
+      clock,
+      timers,
+      log,
       timeoutMs,
       isLeader: () => this.#driver.leader === this.identity.memberId,
       hasOthers: () => this.#driver.raft.confState.voters.length > 1,
@@ -531,7 +553,8 @@ export class Member implements MemberView, ServingMember {
     return createDriver(this.#options, initial, {
       wal: this.#recovered.wal,
       applier: this.#applier,
-      ...this.#queues,
+      proposals: this.#queues.proposals,
+      reads: this.#queues.reads,
       snapshotter: () => this.#snapshotter,
       beforeInstall: () => this.stateCheck.markCopy(),
       ticker: this.#ticker,
@@ -545,13 +568,6 @@ export class Member implements MemberView, ServingMember {
       onFailure: (error) => this.#fail(error),
     })
   }
-}
-
-interface Queues {
-  /** The writes that wait for their entry to be applied. */
-  readonly proposals: Proposals<ApplyResult>
-  /** The reads that wait for the leader's confirmation. */
-  readonly reads: Reads
 }
 
 /** Reads the data directory for `build`, and releases the directory if either of them fails. */
@@ -595,214 +611,4 @@ function setPeers(options: MemberOptions, { members }: StateMachine): void {
   const others = [...members.values()].filter(({ id }) => id !== directory.identity.memberId)
   const peers = members.size === 0 ? joinPeers : others
   transport.setPeers(locate ? peers.map((peer) => ({ ...peer, peerUrls: locate(peer.id) })) : peers)
-}
-
-function createQueues(options: MemberOptions, isDelayed: () => boolean): Queues {
-  const { clock, settings, origin, metrics } = options
-  const { readsMax, readRetryMs: retryMs } = settings
-  return {
-    proposals: new Proposals({
-      clock,
-      limits: settings,
-      onFailed: () => metrics?.proposalFailed(),
-    }),
-    reads: new Reads({ clock, readsMax, retryMs, origin, metrics, isDelayed }),
-  }
-}
-
-function createTicker({ clock, settings, metrics }: MemberOptions): Ticker {
-  const { tickMs, raft } = settings
-  const onLeaderTicks = (ticks: number): void => {
-    if (ticks > 2 * raft.heartbeatTicks) metrics?.count('lateHeartbeat')
-  }
-  return new Ticker({ clock, tickMs, followerTicksMax: raft.heartbeatTicks, onLeaderTicks })
-}
-
-type DriverDependencies =
-  | 'id'
-  | 'origin'
-  | 'beatsAtOnce'
-  | 'stampsEveryBatch'
-  | 'raft'
-  | 'transport'
-  | 'clock'
-  | 'clusterClock'
-  | 'timers'
-  | 'log'
-  | 'heartbeatMs'
-  | 'batchBytesMax'
-  | 'targetBytes'
-  | 'unappliedBytesMax'
-  | 'fsyncSlowMs'
-  | 'fsyncHungMs'
-  | 'restore'
-
-function createDriver(
-  options: MemberOptions,
-  initial: InitialState,
-  member: Omit<DriverOptions, DriverDependencies>,
-): Driver {
-  const { directory, origin, settings, transport, clock, testClock, timers, log, prng } = options
-  const id = directory.identity.memberId
-  const { batchBytesMax, fsyncSlowMs, fsyncHungMs } = settings
-  return new Driver({
-    ...member,
-    id,
-    origin,
-    beatsAtOnce: options.beatsAtOnce === true,
-    stampsEveryBatch: testClock !== undefined,
-    raft: new RawNode({ config: { ...settings.raft, id }, prng, initial }),
-    clusterClock: new ClusterClock({
-      id: options.directory.identity.memberId,
-      clock: testClock ?? clock,
-      transport,
-      log,
-      stateMachine: () => member.applier.stateMachine,
-      intervalMs: testClock === undefined ? settings.clockIntervalMs : 0,
-      onSkew: (skewMs) => options.metrics?.clockCompared(skewMs),
-    }),
-    transport,
-    clock,
-    timers,
-    log,
-    heartbeatMs: settings.raft.heartbeatTicks * settings.tickMs,
-    batchBytesMax,
-    targetBytes: () => targetBytesOf(member.applier.stateMachine, settings),
-    unappliedBytesMax: settings.unappliedBytesMax,
-    fsyncSlowMs,
-    fsyncHungMs,
-    restore: (chunks) => restoreState(chunks, new Yielder(clock, timers), settings.knownLevel),
-  })
-}
-
-function createAccess(
-  { directory, initialMembers, clock, logins, settings }: MemberOptions,
-  member: {
-    readonly driver: Driver
-    readonly requests: Requests
-    readonly stateMachine: () => StateMachine
-  },
-): Access {
-  const { driver, requests, stateMachine } = member
-  const id = directory.identity.memberId
-  const index = driver.raft.status().lastIndex
-  const isKnown = ({ members, removed }: StateMachine) => members.has(id) || removed.has(id)
-  return new Access({
-    stateMachine,
-    requests,
-    clock,
-    logins,
-    // During an election, a token that is newer than the state here waits for the next leader.
-    hasLeader: () => driver.leaderSilenceMs < settings.raft.electionTicks * settings.tickMs,
-    isNewcomer: () => initialMembers.length === 0 && !isKnown(stateMachine()),
-    start: { index, term: driver.raft.termAt(index) ?? 0 },
-  })
-}
-
-/** Creates the checks that sit between the transport and the core. */
-function createGate(
-  options: MemberOptions,
-  { directoryIds }: Recovered,
-  member: {
-    readonly driver: Driver
-    readonly ticker: Ticker
-    readonly stateMachine: () => StateMachine
-    readonly onFailure: (error: unknown) => void
-  },
-): { readonly lostDiskDetector: LostDiskDetector; readonly gate: BootstrapGate } {
-  const { driver, ticker, stateMachine, onFailure } = member
-  const { transport, timers, log, directory } = options
-  const lostDiskDetector: LostDiskDetector = new LostDiskDetector({
-    directoryIds,
-    raft: driver.raft,
-    transport,
-    timers,
-    log,
-    directory,
-    // A store begins at revision 1.
-    hasKeys: () => stateMachine().store.revision > 1,
-    onDiskLost: (knownBy) => gate.onDiskLost(knownBy),
-    onFailure: (error) => gate.fail(error),
-  })
-  const gate = new BootstrapGate({
-    member: options,
-    core: driver,
-    ticker,
-    recordContact: (peer) => lostDiskDetector.recordContact(peer),
-    record: () => recordIdentity(directory, directoryIds),
-    onFailure,
-  })
-  return { lostDiskDetector, gate }
-}
-
-function createSnapshotter(
-  options: MemberOptions,
-  { snapshots, wal, snapshotIndex, replayedBytes }: Recovered,
-  member: {
-    readonly driver: Driver
-    readonly stateMachine: () => StateMachine
-    readonly onFailure: (error: unknown) => void
-  },
-): Snapshotter {
-  const { transport, clock, timers, log, settings } = options
-  const { driver, stateMachine, onFailure } = member
-  return new Snapshotter({
-    snapshots,
-    transport,
-    clock,
-    timers,
-    log,
-    clusterId: options.directory.identity.clusterId,
-    stateMachine,
-    releaseLog: (index) => wal.release(index),
-    persistedUpTo: (index) => driver.persistedUpTo(index),
-    onSnapStatus: (peer, ok) => driver.snapStatus(peer, ok),
-    onFailure,
-    onSaved: (durationMs) => options.metrics?.snapshotSaved(durationMs),
-    snapshotLogBytes: () => settings.snapshotLogBytes,
-    index: snapshotIndex,
-    replayedBytes,
-  })
-}
-
-function createPublisher(
-  { directory, attributes, settings, timers, log }: MemberOptions,
-  member: {
-    readonly stateMachine: () => StateMachine
-    readonly requests: Requests
-  },
-): Publisher {
-  const { memberId: id, name } = directory.identity
-  const call = { timeoutMs: settings.publishTimeoutMs }
-  return new Publisher({
-    record: { id, name, level: settings.knownLevel, ...attributes },
-    recorded: () => member.stateMachine().members.get(id),
-    lacksLineage: () => {
-      const { level, lineage } = member.stateMachine()
-      return level >= TIME_LEVEL && lineage === undefined
-    },
-    propose: (request) => member.requests.propose(request, call, (result) => result),
-    timers,
-    log,
-  })
-}
-
-function createFirstLevel(
-  { directory, settings, timers, log }: MemberOptions,
-  member: {
-    readonly driver: Driver
-    readonly stateMachine: () => StateMachine
-    readonly requests: Requests
-  },
-): FirstLevel {
-  const call = { timeoutMs: settings.publishTimeoutMs, caller: OWN_WORK }
-  return new FirstLevel({
-    ...member,
-    settings,
-    isLeader: () => member.driver.leader === directory.identity.memberId,
-    raise: (level) =>
-      member.requests.propose({ type: 'finalize', level, epoch: undefined }, call, finalizedLevel),
-    timers,
-    log,
-  })
 }

@@ -46,7 +46,7 @@ const POLL_MS = 10
 /** The delay before a change that the leader could not make is validated and sent again. */
 const PAUSE_MS = 50
 
-interface ClusterChangesOptions extends MembershipCoordinatorOptions {
+export interface ClusterChangesOptions extends MembershipCoordinatorOptions {
   readonly origin: string
   readonly transport: Transport
   readonly clock: Clock

@@ -25,7 +25,7 @@ const CHECKSUMS_MAX = 16
 /** The reader's memory is freed this long after its last read. */
 const CACHE_MS = 2000
 
-interface LogFeedOptions extends LogHoldOptions {
+export interface LogFeedOptions extends LogHoldOptions {
   readonly driver: Driver
   readonly member: {
     readonly clusterId: string
