@@ -1,7 +1,7 @@
-// In-memory transports for several members in one process, for benchmarks, driver tests and the
-// simulator. They keep the guarantees of the Transport interface: delivery is asynchronous, in
-// order and at most once. An injected scheduler decides when a message is delivered. The network's
-// cuts and filter decide which messages are lost.
+// In-memory transports for the members of a MemberCluster, in virtual or in real time. They keep the
+// guarantees of the Transport interface: delivery is asynchronous, in order and at most once. An
+// injected scheduler decides when a message is delivered. The network's cuts and filter decide which
+// messages are lost.
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import type { PeerMessage } from '../../member/src/wire/raft-message.ts'

@@ -34,7 +34,7 @@ interface Queued extends Batched {
   state: 'held' | 'waiting' | 'sent' | 'refused'
   hasPrefix: boolean
   readonly serial: number
-  deadlineMs: number
+  timeoutAtMs: number
   /** The timeout starts again at the end of the call's turn, since the program may block until then. */
   restartMs: number | undefined
   timer: TimerHandle | undefined
@@ -94,7 +94,7 @@ export class CallQueue {
       const call: Queued = {
         method,
         bytes: method.encode(request),
-        deadlineMs: this.#sender.clock.monotonicMs() + timeoutMs,
+        timeoutAtMs: this.#sender.clock.monotonicMs() + timeoutMs,
         signal,
         isInDoubt: false,
         isAlone: method.batchKind === undefined,
@@ -139,7 +139,7 @@ export class CallQueue {
 
   #limitWait(call: Queued): void {
     if (call.state === 'sent' || call.hasEnded) return
-    const leftMs = timerMsOf(call.deadlineMs - this.#sender.clock.monotonicMs())
+    const leftMs = timerMsOf(call.timeoutAtMs - this.#sender.clock.monotonicMs())
     if (leftMs === undefined) return
     const onLate = (): void => this.#fail(call, this.#sender.timeoutError(NOT_SENT))
     call.timer ??= this.#sender.timers.after(Math.ceil(leftMs), onLate)
@@ -167,7 +167,7 @@ export class CallQueue {
     this.#untimed = []
     const nowMs = this.#sender.clock.monotonicMs()
     for (const call of untimed) {
-      if (call.restartMs !== undefined) call.deadlineMs = nowMs + call.restartMs
+      if (call.restartMs !== undefined) call.timeoutAtMs = nowMs + call.restartMs
       call.restartMs = undefined
     }
     let at = 0

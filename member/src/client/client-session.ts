@@ -151,8 +151,9 @@ export class ClientSession<Call extends Batched> {
     { calls, sequence, session }: Flight<Call>,
     { isOpening, isFirst }: { readonly isOpening: boolean; readonly isFirst: boolean },
   ): Promise<Reply> {
-    let deadlineMs = Infinity
-    for (const call of calls) if (!call.hasEnded) deadlineMs = Math.min(deadlineMs, call.deadlineMs)
+    let timeoutAtMs = Infinity
+    for (const call of calls)
+      if (!call.hasEnded) timeoutAtMs = Math.min(timeoutAtMs, call.timeoutAtMs)
     const bytes = isOpening ? 0 : calls.reduce((sum, call) => sum + call.bytes.length, 0)
     const writer = new Writer(bytes + FIELD_BYTES * (calls.length + 4))
     wire.writeBatchRequest(writer, {
@@ -163,7 +164,7 @@ export class ClientSession<Call extends Batched> {
       calls: isOpening ? [] : calls.map(wireCallOf),
     })
     return this.#sender.channel.call(BATCH_PATH, writer.finish(), {
-      timeoutMs: timerMsOf(deadlineMs - this.#sender.clock.monotonicMs()),
+      timeoutMs: timerMsOf(timeoutAtMs - this.#sender.clock.monotonicMs()),
       isRepeatable: isFirst || bytes <= SMALL_BYTES,
       isLastOfTurn: true,
     })
@@ -246,8 +247,10 @@ export class ClientSession<Call extends Batched> {
     this.#host.returned(call)
   }
 
-  #isLate({ deadlineMs }: Call, pauseMs: number): boolean {
-    return this.#sender.channel.isClosed || this.#sender.clock.monotonicMs() + pauseMs >= deadlineMs
+  #isLate({ timeoutAtMs }: Call, pauseMs: number): boolean {
+    return (
+      this.#sender.channel.isClosed || this.#sender.clock.monotonicMs() + pauseMs >= timeoutAtMs
+    )
   }
 
   #fail(call: Call, error: RaftbaseError): void {

@@ -116,12 +116,12 @@ export class RpcClient {
     request: Request,
     { signal, timeoutMs = TIMEOUT_MS, isLocal }: Omit<SendOptions, 'token' | 'isRepeatable'> = {},
   ): Promise<Response> {
-    const deadlineMs = this.clock.monotonicMs() + timeoutMs
+    const timeoutAtMs = this.clock.monotonicMs() + timeoutMs
     const bytes = method.encode(request)
     if (method.isRead !== true && !this.#gate.isOpen) {
       await this.#gate.pass(timerMsOf(timeoutMs) ?? Infinity, signal)
     }
-    const call = { method, bytes, deadlineMs, signal, isLocal, isInDoubt: false }
+    const call = { method, bytes, timeoutAtMs, signal, isLocal, isInDoubt: false }
     return await this.#sender.send(call)
   }
 

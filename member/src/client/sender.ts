@@ -21,7 +21,7 @@ export interface Outgoing<Response = unknown> {
   readonly method: Method<never, Response>
   readonly bytes: Uint8Array
   /** The end of its timeout, on the monotonic clock. */
-  readonly deadlineMs: number
+  readonly timeoutAtMs: number
   readonly signal: AbortSignal | undefined
   readonly isLocal?: boolean | undefined
   /** True if an attempt may have applied the write. */
@@ -41,17 +41,17 @@ export class Sender {
 
   /** Sends the call as a request of its own. */
   async send<Response>(call: Outgoing<Response>, isLastOfTurn = false): Promise<Response> {
-    const { method, bytes, deadlineMs, signal, isLocal } = call
+    const { method, bytes, timeoutAtMs, signal, isLocal } = call
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       signal?.throwIfAborted()
-      const timeoutMs = timerMsOf(deadlineMs - this.clock.monotonicMs())
+      const timeoutMs = timerMsOf(timeoutAtMs - this.clock.monotonicMs())
       const options = { timeoutMs, signal, isLocal, isRepeatable: method.isRead, isLastOfTurn }
       const reply = await this.channel.call(method.path, bytes, options)
       if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
       signal?.throwIfAborted()
       const error = errorOf(reply)
       const isLastAttempt =
-        method.isSentOnce === true || this.clock.monotonicMs() + pauseMs >= deadlineMs
+        method.isSentOnce === true || this.clock.monotonicMs() + pauseMs >= timeoutAtMs
       call.isInDoubt ||=
         method.isRead !== true && (reply.isUnanswered === true || mayHaveHappened(error))
       if (isLastAttempt || this.channel.isClosed || !isRetryable(error, method.isIdempotent)) {

@@ -1,6 +1,6 @@
 // The bounds of settings, and of what members exchange with each other and with clients, with the
 // checks that relate them. Other limits are defined where they are enforced: those of the REST API
-// in rest/limits.ts, and those of watchers and other etcd calls in grpc/.
+// in server/rest/limits.ts, and those of watchers and other etcd calls in net/grpc/.
 
 import { invariant } from '../../../lib/assert.ts'
 import { QUOTA_BACKEND_BYTES_DEFAULT } from '../../../lib/contracts/default-quota.ts'
@@ -38,7 +38,7 @@ export const REQUEST_BYTES_MAX = 32 * 1024 * 1024
 export const TXN_OPS_DEFAULT = 128
 export const TXN_OPS_MAX = 65_536
 
-/** How many keys a writing transaction may examine, as mvcc/txn-work.ts counts them. */
+/** How many keys a writing transaction may examine, as store/mvcc/txn-work.ts counts them. */
 export const TXN_KEYS_DEFAULT = 1_000_000
 
 /**
@@ -148,7 +148,7 @@ export interface AdmissionLimits {
 }
 
 /**
- * Returns the limits for node/requests/admission.ts. A read that takes half an election timeout is
+ * Returns the limits for store/node/requests/admission.ts. A read that takes half an election timeout is
  * too slow.
  */
 export function admissionLimits(electionMs: number): AdmissionLimits {

@@ -1,6 +1,6 @@
 // A client for a running cluster, through any member that responds. It tries the endpoints in order
 // and finds the leader from any of them. It retries a change until it gets a response or the
-// deadline passes. That is safe after a lost response, because changes are idempotent.
+// timeout passes. That is safe after a lost response, because changes are idempotent.
 
 import { defined } from '../../../../lib/defined.ts'
 import { pause, systemClock, systemTimers } from '../../../../lib/clock.ts'
@@ -19,7 +19,7 @@ import { describeRefusal, type KnownNodes } from './refusals.ts'
 
 /** The timeout of one attempt. A hung leader has been replaced by then. */
 const ATTEMPT_MS = 3000
-/** The time that a response has to arrive after the deadline that the member was given. */
+/** The time that a response has to arrive after the timeout that the member was given. */
 export const RESPONSE_GRACE_MS = 500
 const PAUSE_MS = 100
 /** The timeout of a local read, which waits for nothing. */
@@ -69,13 +69,13 @@ export class ClusterClient {
   readonly #endpoints: readonly string[]
   /** The URLs that members advertise, which are tried after the given endpoints. */
   readonly #learnt = new Set<string>()
-  readonly #deadlineMs: number
+  readonly #timeoutAtMs: number
   #knownNodes: KnownNodes = []
 
   constructor({ endpoints, timeoutMs, tls, login }: ClusterAccess) {
     this.#client = new MemberClient({ timeoutMs: Math.min(timeoutMs, READ_MS), tls, login })
     this.#endpoints = endpoints
-    this.#deadlineMs = systemClock.monotonicMs() + timeoutMs
+    this.#timeoutAtMs = systemClock.monotonicMs() + timeoutMs
   }
 
   get endpoints(): readonly string[] {
@@ -92,10 +92,10 @@ export class ClusterClient {
   }
 
   get leftMs(): number {
-    return this.#deadlineMs - systemClock.monotonicMs()
+    return this.#timeoutAtMs - systemClock.monotonicMs()
   }
 
-  /** True once the deadline has passed. */
+  /** True once the timeout has passed. */
   get isOver(): boolean {
     return this.leftMs < 1
   }
@@ -146,7 +146,7 @@ export class ClusterClient {
       const round = await this.#round(change, isInDoubt)
       if ('answer' in round) return round.answer
       isInDoubt = round.isInDoubt
-      // The error of a round that the deadline interrupted is less informative than the previous
+      // The error of a round that the timeout interrupted is less informative than the previous
       // one.
       if (last === undefined || !this.isOver || !isUndelivered(round.last)) last = round.last
       const isHopeless = !round.isReached && !isInDoubt

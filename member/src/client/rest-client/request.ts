@@ -1,4 +1,4 @@
-// Sends one request to a member's REST API, within a deadline and a limit on the response's size.
+// Sends one request to a member's REST API, within a timeout and a limit on the response's size.
 // The command line, the backup tools, the operator and the plugin all send through this file. Each
 // of them supplies the connection, decides whether to retry, and words failures for its own users.
 
@@ -12,7 +12,7 @@ import { RequestError, type RequestPhase } from './request-error.ts'
 export interface Connection extends https.RequestOptions {
   readonly url: URL
   readonly headers?: IncomingHttpHeaders
-  /** Bounds the TCP and TLS handshakes more tightly than the request's deadline does. */
+  /** Bounds the TCP and TLS handshakes more tightly than the request's timeout does. */
   readonly connectTimeoutMs?: number
 }
 
@@ -48,7 +48,7 @@ export function request(connection: Connection, options: RestRequest): Promise<R
 }
 
 /**
- * Works like `request`, but streams a response with status 200. The deadline then ends with the
+ * Works like `request`, but streams a response with status 200. The timeout then ends with the
  * headers, and `stallTimeoutMs` bounds the wait for each chunk.
  */
 export function download(
@@ -62,7 +62,7 @@ export function download(
   })
 }
 
-/** The deadline lasts until `read` has finished. The signal lasts until the response has ended. */
+/** The timeout lasts until `read` has finished. The signal lasts until the response has ended. */
 async function exchange<T>(
   connection: Connection,
   options: RestRequest,
@@ -100,13 +100,13 @@ async function exchange<T>(
       timer.cancel()
     })
   })
-  const deadline = failAfter(timeoutMs, 'no answer in time')
+  const timeout = failAfter(timeoutMs, 'no answer in time')
   try {
     response = await head.promise
     phase = 'reading'
     return await read(response)
   } finally {
-    deadline.cancel()
+    timeout.cancel()
   }
 }
 

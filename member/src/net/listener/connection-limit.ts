@@ -1,5 +1,5 @@
 // One limit for the connections of all ports that serve clients. It also counts and logs the
-// connections that any port drops. boot/connection-plan.ts decides how high the limit is.
+// connections that any port drops. server/boot/connection-plan.ts decides how high the limit is.
 
 import type { Server } from 'node:http'
 import type { DropArgument } from 'node:net'

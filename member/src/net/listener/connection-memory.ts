@@ -1,6 +1,6 @@
 // Bounds the memory of client connections themselves: sockets, TLS, handshakes, unfinished headers
 // and open HTTP/1.1 requests. They borrow the memory that the store does not need yet, so the
-// capacity changes while the member runs. budget/ bounds what is sent over the connections.
+// capacity changes while the member runs. net/budget/ bounds what is sent over the connections.
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'

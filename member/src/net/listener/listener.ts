@@ -1,7 +1,7 @@
 // The listener behind every port of a member: client URLs, REST, metrics and peers. It accepts a
 // connection, has TLS terminated, picks the protocol and hands the socket to the server for it:
 //
-//   net.Server -> [TLS or plain?] -> [tls.Server] -> [HTTP/1.1 or HTTP/2?] -> node:http or http2/
+//   net.Server -> [TLS or plain?] -> [tls.Server] -> [HTTP/1.1 or HTTP/2?] -> node:http or net/http2/
 //
 // Only the `net.Server` listens. The other servers get sockets through their `connection` event.
 

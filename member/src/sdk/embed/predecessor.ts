@@ -23,13 +23,13 @@ export async function startAfterPredecessor<T>(
   start: () => Promise<T>,
   { waitMs, signal, clock, timers, log }: WaitOptions,
 ): Promise<T> {
-  const deadlineMs = clock.monotonicMs() + waitMs
+  const timeoutAtMs = clock.monotonicMs() + waitMs
   for (let attempt = 1; ; attempt++) {
     try {
       return await start()
     } catch (err) {
       const isTaken = hasCode(err, 'ADDRESS_IN_USE') || hasCode(err, 'DATA_DIR_LOCKED')
-      if (!isTaken || clock.monotonicMs() >= deadlineMs) throw err
+      if (!isTaken || clock.monotonicMs() >= timeoutAtMs) throw err
       if (attempt === 1) log.warn({ err, waitMs }, 'waiting for the previous process to stop')
       await pause(timers, RETRY_MS)
       if (signal.aborted) throw err

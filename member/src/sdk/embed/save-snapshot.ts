@@ -99,14 +99,14 @@ async function* chunksOf(
   let arrived = Promise.withResolvers<void>()
   const wake = (): void => arrived.resolve()
   let isLate = false
-  const deadline = new Alarm(rpc, () => {
+  const timeout = new Alarm(rpc, () => {
     isLate = true
     wake()
   })
-  deadline.set(rpc.clock.monotonicMs() + timeoutMs)
+  timeout.set(rpc.clock.monotonicMs() + timeoutMs)
   const call = rpc.listen(SNAPSHOT_PATH, new Uint8Array(0), {
     message: (bytes) => {
-      deadline.clear()
+      timeout.clear()
       messages.push(bytes)
       call.flow(false)
       wake()
@@ -133,7 +133,7 @@ async function* chunksOf(
     }
   } finally {
     signal?.removeEventListener('abort', wake)
-    deadline.clear()
+    timeout.clear()
     call.cancel()
   }
 }

@@ -37,9 +37,9 @@ export class Wakeup {
     timeoutMs = Infinity,
   ): Promise<boolean> {
     const { clock } = this.#rpc
-    const deadlineMs = clock.monotonicMs() + timeoutMs
+    const timeoutAtMs = clock.monotonicMs() + timeoutMs
     while (!isMet()) {
-      const leftMs = deadlineMs - clock.monotonicMs()
+      const leftMs = timeoutAtMs - clock.monotonicMs()
       if (signal?.aborted === true || leftMs <= 0) return false
       await this.wait(signal, Math.ceil(leftMs))
     }

@@ -287,7 +287,7 @@ export class Machine<State, Command, Result> {
     checkOptions('upgrade', options, CALL_VALIDATORS)
     this.#aborter.signal.throwIfAborted()
     const { clock } = this.#rpc
-    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? UPGRADE_MS)
+    const timeoutAtMs = clock.monotonicMs() + (options.timeoutMs ?? UPGRADE_MS)
     if (this.format !== 2) await this.#checkpoints.withFreeSpace(() => this.#beginFormat2(options))
     await this.#follower.catchUp(options).catch((cause: unknown) => {
       // The machine may have format 2 by now.
@@ -303,7 +303,7 @@ export class Machine<State, Command, Result> {
         waiters.changed()
       }
       checkpoint.then(settled, settled)
-      const leftMs = deadlineMs - clock.monotonicMs()
+      const leftMs = timeoutAtMs - clock.monotonicMs()
       if (leftMs <= 0 || !(await waiters.until(() => hasSettled, leftMs, options.signal))) {
         const message = 'no snapshot of format 2 was stored in time'
         throw this.#rpc.timeoutError(message, 'OUTCOME_UNKNOWN')

@@ -31,7 +31,7 @@ const PASS_THROUGH_CODES = [
 
 export interface Proposal {
   readonly line: string
-  readonly deadlineMs: number
+  readonly timeoutAtMs: number
   readonly resolve: (result: unknown) => void
   readonly reject: (error: unknown) => void
 }
@@ -78,7 +78,7 @@ export class Proposer {
     }
     const { proposal, promise } = this.#newProposal(line, options)
     this.#queue.add(proposal)
-    if (proposal.deadlineMs < this.#expiry.atMs) this.#expiry.set(proposal.deadlineMs)
+    if (proposal.timeoutAtMs < this.#expiry.atMs) this.#expiry.set(proposal.timeoutAtMs)
     if (this.#senderCount < this.#sendersMax) void this.#drain()
     return promise
   }
@@ -134,10 +134,10 @@ export class Proposer {
       if (this.#unsettled.size === 0) this.#expiry.clear()
       settle(value)
     }
-    const deadlineMs = this.#options.rpc.clock.monotonicMs() + timeoutMs
+    const timeoutAtMs = this.#options.rpc.clock.monotonicMs() + timeoutMs
     const proposal: Proposal = {
       line,
-      deadlineMs,
+      timeoutAtMs,
       resolve: settling(resolve),
       reject: settling(reject),
     }
@@ -230,7 +230,7 @@ export class Proposer {
     let isInDoubt = false
     for (let waiting = batch; waiting.length > 0; waiting = this.#waitingOf(batch)) {
       const startMs = rpc.clock.monotonicMs()
-      const untilMs = Math.min(startMs + TIMEOUT_MS, ...waiting.map((one) => one.deadlineMs))
+      const untilMs = Math.min(startMs + TIMEOUT_MS, ...waiting.map((one) => one.timeoutAtMs))
       // A refusal would reorder the concurrent entries of format 1, so only retries are guarded.
       const isGuarded = isInDoubt || append.counter !== undefined
       const attempt: Append = { ...append, headRevision: isGuarded ? headRevision : undefined }
@@ -253,13 +253,13 @@ export class Proposer {
         if (!this.#mayRetry(cause)) throw error
         if (!isInDoubt) {
           this.#lastError = cause
-          // The RPC client has tried until the first deadline. A new entry leaves out those commands.
-          for (const one of waiting) if (one.deadlineMs <= untilMs + PAUSE_MS) one.reject(error)
+          // The RPC client has tried until the first timeout. A new entry leaves out those commands.
+          for (const one of waiting) if (one.timeoutAtMs <= untilMs + PAUSE_MS) one.reject(error)
           return undefined
         }
         await rpc.pause(PAUSE_MS, signal)
         const nowMs = rpc.clock.monotonicMs()
-        for (const one of waiting) if (one.deadlineMs <= nowMs) one.reject(error)
+        for (const one of waiting) if (one.timeoutAtMs <= nowMs) one.reject(error)
       }
     }
     return undefined
@@ -270,8 +270,8 @@ export class Proposer {
     const batch = this.#sent.get(key)
     if (batch === undefined) return
     try {
-      const deadlineMs = Math.max(...batch.map((one) => one.deadlineMs))
-      await follower.arrival(revision, deadlineMs - rpc.clock.monotonicMs())
+      const timeoutAtMs = Math.max(...batch.map((one) => one.timeoutAtMs))
+      await follower.arrival(revision, timeoutAtMs - rpc.clock.monotonicMs())
       if (this.#sent.has(key)) throw skipped('has been')
     } catch (error) {
       for (const { reject } of this.claim(key) ?? []) reject(error)
@@ -281,8 +281,8 @@ export class Proposer {
   #expire(): void {
     const nowMs = this.#options.rpc.clock.monotonicMs()
     let nextMs = Infinity
-    for (const { deadlineMs, reject } of this.#queue) {
-      if (deadlineMs > nowMs) nextMs = Math.min(nextMs, deadlineMs)
+    for (const { timeoutAtMs, reject } of this.#queue) {
+      if (timeoutAtMs > nowMs) nextMs = Math.min(nextMs, timeoutAtMs)
       else
         reject(
           this.#lastError ??

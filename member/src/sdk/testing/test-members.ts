@@ -140,14 +140,14 @@ export class TestMembers {
   /** Deadlines and timers need the newest feature level, to which a new cluster raises itself. */
   async #waitUntilReady(): Promise<void> {
     const { clock, timers } = this.#options.dependencies
-    const deadlineMs = clock.monotonicMs() + READY_MS
+    const timeoutAtMs = clock.monotonicMs() + READY_MS
     // A member that fails meanwhile leaves the map, and its error must still be reported.
     const started = [...this.#running.values()]
     for (const { member } of started) {
       while (!isReady(member)) {
         if (this.#isClosed) throw closedError(undefined, 'the test cluster')
         if (!this.#running.has(member.name)) return member.closed
-        if (clock.monotonicMs() >= deadlineMs) {
+        if (clock.monotonicMs() >= timeoutAtMs) {
           const message = `the member ${member.name} was not ready after ${READY_MS} ms: pass a logger to see why`
           throw new RaftbaseError('TIMEOUT', message)
         }

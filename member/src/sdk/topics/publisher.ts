@@ -25,9 +25,9 @@ const GRACE_MS = 50
 
 interface Pending {
   readonly bytes: Uint8Array
-  readonly deadlineMs: number
-  /** It is the deadline of the write that has taken the message. */
-  writeDeadlineMs: number | undefined
+  readonly timeoutAtMs: number
+  /** The write that has taken the message times out then. */
+  writeTimeoutAtMs: number | undefined
   /** Only the first call has an effect. */
   settle(outcome: Written | { readonly error: unknown }): void
 }
@@ -57,8 +57,8 @@ export class Publisher {
       const onAbort = (): void => pending.settle({ error: signal?.reason })
       const pending: Pending = {
         bytes,
-        deadlineMs: this.#rpc.clock.monotonicMs() + timeoutMs,
-        writeDeadlineMs: undefined,
+        timeoutAtMs: this.#rpc.clock.monotonicMs() + timeoutMs,
+        writeTimeoutAtMs: undefined,
         settle: (outcome) => {
           if (!queue.delete(pending)) return
           this.#queuedBytes -= bytes.length + OVERHEAD_BYTES
@@ -115,8 +115,8 @@ export class Publisher {
   }
 
   #write(topic: string, batch: readonly Pending[]): Promise<number> {
-    const endMs = Math.max(...batch.map(({ deadlineMs }) => deadlineMs))
-    for (const pending of batch) pending.writeDeadlineMs = endMs
+    const endMs = Math.max(...batch.map(({ timeoutAtMs }) => timeoutAtMs))
+    for (const pending of batch) pending.writeTimeoutAtMs = endMs
     const timeoutMs = endMs - this.#rpc.clock.monotonicMs()
     const messages = batch.map(({ bytes }) => bytes)
     return this.#writer.write(topic, messages, new CallTimeout(this.#rpc, { timeoutMs }))
@@ -124,16 +124,16 @@ export class Publisher {
 
   #requeue(batch: readonly Pending[]): void {
     for (const pending of batch) {
-      pending.writeDeadlineMs = undefined
-      if (pending.deadlineMs <= this.#rpc.clock.monotonicMs()) this.#timeOut(pending)
+      pending.writeTimeoutAtMs = undefined
+      if (pending.timeoutAtMs <= this.#rpc.clock.monotonicMs()) this.#timeOut(pending)
     }
   }
 
   #timeOut(pending: Pending): void {
-    const { deadlineMs, writeDeadlineMs } = pending
-    if (writeDeadlineMs !== undefined && writeDeadlineMs - deadlineMs < GRACE_MS) return
+    const { timeoutAtMs, writeTimeoutAtMs } = pending
+    if (writeTimeoutAtMs !== undefined && writeTimeoutAtMs - timeoutAtMs < GRACE_MS) return
     const error =
-      writeDeadlineMs === undefined
+      writeTimeoutAtMs === undefined
         ? this.#rpc.timeoutError('the message was not sent: earlier ones got no answer in time')
         : this.#rpc.timeoutError('no answer came in time', 'OUTCOME_UNKNOWN')
     pending.settle({ error })

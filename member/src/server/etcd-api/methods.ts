@@ -1,5 +1,5 @@
 // Maps each gRPC path to its method. The permissions that each method needs are in
-// auth/permission-table.ts.
+// store/auth/permission-table.ts.
 
 import { alarm } from './services/alarm.ts'
 import { AUTH_METHODS } from './services/auth.ts'

@@ -1,5 +1,5 @@
 // Admission control for REST: under overload a request waits in the queue, or is refused, before
-// its body is read. node/requests/admission.ts decides whose turn it is. A request releases its
+// its body is read. store/node/requests/admission.ts decides whose turn it is. A request releases its
 // slot while it waits for a slow body or for a password check.
 
 import type { Timers } from '../../../../lib/clock.ts'

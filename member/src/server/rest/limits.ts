@@ -19,7 +19,7 @@ export interface RestLimits {
   readonly headerBytesMax: number
   /**
    * The limit on requests that are arriving, queued or executing. Beyond it, requests that are
-   * subject to admission control (node/requests/admission.ts) are refused at once.
+   * subject to admission control (store/node/requests/admission.ts) are refused at once.
    */
   readonly requestsInFlightMax: number
   /**

@@ -1,6 +1,6 @@
 // The cluster's alarms, as in etcd. They are part of the replicated state. Each is raised for one
 // member, and all members obey it until it is cleared. A member's knowledge of its own quota and
-// disk is in node/status.ts.
+// disk is in store/node/status.ts.
 
 import type { MemberId } from '../../wire/raft-types.ts'
 import type * as wire from '../../wire/request.gen.ts'

@@ -83,9 +83,16 @@ export class RevisionTable {
 }
 
 /**
- * Collects each revision behind which the timestamps rise above a time. A run is doubtful if its
- * timestamp is beyond the limit or behind an earlier one. Doubtful runs right before such a rise
- * may have been written on either side of the time.
+ * Finds the revisions that the store may have had at a time. A revision qualifies if its timestamp
+ * is at or before that time and the next one is after it. If the clock stepped back, several do:
+ *
+ *     revision    2      3      4      5      6
+ *     timestamp   10:00  10:20  10:05  10:30  10:40
+ *
+ * A search for 10:35 finds 5, and one for 10:10 finds both 2 and 4.
+ *
+ * A run is doubtful if its timestamp is beyond the limit or behind an earlier one, as that of 4 is.
+ * It may have been written later than it says, so a search for 10:25 finds 3 as well as 4.
  */
 class TimeSearch {
   readonly #timeMs: number

@@ -3,7 +3,7 @@
 //   length of the header in bytes (32-bit little-endian)
 //   header (StateHeader in member/proto/state.proto): position, membership, members by id
 //   only in format 2: the blocks of the revision table (revision-block.ts), each behind its length
-//   the stream of the key space (mvcc/snapshot.ts), to the end
+//   the stream of the key space (store/mvcc/snapshot.ts), to the end
 
 import type { AuthState } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'

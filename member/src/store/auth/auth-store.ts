@@ -1,6 +1,6 @@
 // The users and roles of a cluster, and each user's permissions. They are part of the replicated
 // state, so this module does no I/O, and a change is applied completely or refused. Passwords
-// arrive as hashes, and node/auth/ handles tokens.
+// arrive as hashes, and store/node/auth/ handles tokens.
 
 import { Buffer } from 'node:buffer'
 import { unreachable } from '../../../../lib/assert.ts'

@@ -1,6 +1,6 @@
 // The one table of what each operation requires while authentication is on, however it arrives:
 // over REST or as a method of etcd's API (gRPC, JSON gateway or embedding). Whatever the table
-// does not name requires root. Log entries are checked again, by apply/operations.ts.
+// does not name requires root. Log entries are checked again, by store/apply/operations.ts.
 
 export interface AccessRule {
   /** The last three require a user whose roles cover the keys that the request names. */

@@ -49,11 +49,11 @@ export const DISCOVERY_FOLDER = 'discovery'
 export const RECORD_FILE = 'cluster'
 /** etcd refuses a data directory that has a file of this name. */
 export const ETCD_GUARD_FILE = 'proxy'
-/** This file exists in a data directory inside a project (boot/ignore-data.ts). */
+/** This file exists in a data directory inside a project (server/boot/ignore-data.ts). */
 export const GIT_IGNORE_FILE = '.gitignore'
 /** The workers that share an embedded member keep a lock and an address here. It holds no data. */
 export const SHARING_FOLDER = 'sharing'
-/** These are the places in a data directory where a member's files can be (boot/data-layout.ts). */
+/** These are the places in a data directory where a member's files can be (server/boot/data-layout.ts). */
 export const STORE_PLACES = ['.', 'member/raftbase', 'member.moving/raftbase'] as const
 /** One version covers all files in a data directory. The member's status reports it. */
 export const STORAGE_FORMAT_VERSION = 1

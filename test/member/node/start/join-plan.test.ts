@@ -67,7 +67,7 @@ test('a member that was added starts under its ID, after asking a majority', () 
       initialCluster: '',
     },
     members: [],
-    asks: 'aMajority',
+    peerCheck: 'majority',
   })
   const { peers, voters } = plan as Extract<JoinPlan, { type: 'start' }>
   expect(peers.map(({ name }) => name)).toEqual(['n1', 'n2', 'n3'])
@@ -99,7 +99,7 @@ describe('a member that was added without a name', () => {
       expect(join([waiting], { token })).toMatchObject({
         type: 'start',
         identity: { memberId: id, name: 'n4', token: TOKEN },
-        asks: 'aMajority',
+        peerCheck: 'majority',
       })
     },
   )

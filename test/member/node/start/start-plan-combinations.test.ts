@@ -53,7 +53,7 @@ const unnamed = (role: 'voter' | 'learner', number: number) =>
 
 function summaryOf(plan: StartPlan): string {
   if (plan.type === 'start')
-    return `${plan.identity.name} of ${plan.identity.token} asks ${plan.asks}`
+    return `${plan.identity.name} of ${plan.identity.token} with peer check ${plan.peerCheck}`
   if (plan.type === 'refuse')
     return (plan.error.details['reason'] as string | undefined) ?? plan.error.code
   return plan.type
@@ -68,13 +68,13 @@ test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, s
     'that trusts its data ignores its settings',
     TRUSTING,
     { identity: OWN },
-    'a of cases asks nobody',
+    'a of cases with peer check none',
   ],
   [
     'that trusts a restored snapshot asks all the same',
     TRUSTING,
     { restored: OWN },
-    'a of cases asks whoeverAnswers',
+    'a of cases with peer check bestEffort',
   ],
   [
     'that trusts a snapshot restored for one member is refused among several',
@@ -92,7 +92,7 @@ test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, s
     'that trusts a blank directory follows its settings',
     TRUSTING,
     {},
-    'x of other asks whoeverAnswers',
+    'x of other with peer check bestEffort',
   ],
   [
     'that was restored with other initial members is refused',
@@ -104,9 +104,14 @@ test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, s
     'that was restored joins no cluster',
     { initialClusterState: 'existing' },
     { restored: OWN },
-    'a of cases asks whoeverAnswers',
+    'a of cases with peer check bestEffort',
   ],
-  ['that has joined may be started as new', {}, { identity: JOINED }, 'a of cases asks nobody'],
+  [
+    'that has joined may be started as new',
+    {},
+    { identity: JOINED },
+    'a of cases with peer check none',
+  ],
   [
     'that has joined by name needs its token',
     { token: DEFAULT_TOKEN },
@@ -117,7 +122,7 @@ test.each<readonly [string, Partial<ConfiguredStart>, Partial<FoundDirectory>, s
     'that has joined without a name needs no token',
     { token: DEFAULT_TOKEN },
     { identity: JOINED_UNNAMED },
-    'a of cases asks nobody',
+    'a of cases with peer check none',
   ],
   [
     'that has joined without a name accepts no other token',
@@ -191,7 +196,7 @@ describe('a member that was added without a name', () => {
     hasStarted: false,
   })
   const own = waiting('n', unnamed('learner', 1))
-  const STARTS = 'n of cases asks aMajority'
+  const STARTS = 'n of cases with peer check majority'
 
   test.each<readonly [string, readonly Found[], Partial<ConfiguredStart>, string]>([
     [

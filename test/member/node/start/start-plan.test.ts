@@ -77,7 +77,7 @@ function underFile(directory: FoundDirectory, document: MembershipDocument | und
 function summaryOf(plan: StartPlan): string {
   switch (plan.type) {
     case 'start':
-      return `start asking ${plan.asks}`
+      return `start with peer check ${plan.peerCheck}`
     case 'join':
       return `join by ${plan.peers.map(({ name }) => name).join(' ')}`
     case 'park':
@@ -91,14 +91,14 @@ function summaryOf(plan: StartPlan): string {
 
 describe('without a membership file', () => {
   test.each<[string, FoundDirectory, Partial<ConfiguredStart>, string]>([
-    ['a blank directory', found(), {}, 'start asking whoeverAnswers'],
+    ['a blank directory', found(), {}, 'start with peer check bestEffort'],
     [
       'a blank directory in an existing cluster',
       found(),
       { initialClusterState: 'existing' },
       'join by b c',
     ],
-    ['its own data', used, {}, 'start asking nobody'],
+    ['its own data', used, {}, 'start with peer check none'],
     ['data of another name', used, { name: 'b' }, 'refuse DATA_DIR_FOREIGN'],
     ['data of another token', used, { token: 'u' }, 'refuse DATA_DIR_FOREIGN'],
     [
@@ -116,7 +116,7 @@ describe('without a membership file', () => {
       "data, and today's members as if they were to make the cluster",
       used,
       { initialCluster: INITIAL_MEMBERS.slice(0, 2) },
-      'start asking nobody',
+      'start with peer check none',
     ],
     [
       'data of the only member, which has moved',
@@ -124,13 +124,13 @@ describe('without a membership file', () => {
         identity: identityOf({ token: TOKEN, name: 'a', members: INITIAL_MEMBERS.slice(0, 1) }),
       }),
       { initialCluster: [{ name: 'a', peerUrls: ['http://moved:2380'] }] },
-      'start asking nobody',
+      'start with peer check none',
     ],
     [
       "data, and today's members",
       used,
       { initialClusterState: 'existing', initialCluster: INITIAL_MEMBERS.slice(0, 1) },
-      'start asking nobody',
+      'start with peer check none',
     ],
     [
       'data of a removed member',
@@ -176,20 +176,20 @@ describe('with a membership file', () => {
   const second = entry('a', { incarnation: 2 })
   test.each<[string, FoundDirectory, MembershipDocument | undefined, string]>([
     ['no file yet, blank', found(), undefined, 'park Fresh -'],
-    ['no file, its own data', used, undefined, 'start asking nobody'],
-    ['bootstrapping, blank', found(), file(), 'start asking whoeverAnswers'],
-    ['formed, blank', found(), file({ formed: true }), 'start asking aMajority'],
-    ['bootstrapping, its own data', used, file(), 'start asking nobody'],
+    ['no file, its own data', used, undefined, 'start with peer check none'],
+    ['bootstrapping, blank', found(), file(), 'start with peer check bestEffort'],
+    ['formed, blank', found(), file({ formed: true }), 'start with peer check majority'],
+    ['bootstrapping, its own data', used, file(), 'start with peer check none'],
     ['running, blank voter', found(), running(), 'park AwaitingReplacement AWAITING_REPLACEMENT'],
     [
       'running, blank learner',
       found(),
       running([entry('a', { state: 'Learner', incarnation: 2 }), entry('b')]),
-      'start asking aMajority',
+      'start with peer check majority',
     ],
     ['running, blank and not listed', found(), running([entry('b'), entry('c')]), 'park Fresh -'],
-    ['running, its own data', used, running(), 'start asking nobody'],
-    ['running, data and not listed', used, running([entry('b')]), 'start asking nobody'],
+    ['running, its own data', used, running(), 'start with peer check none'],
+    ['running, data and not listed', used, running([entry('b')]), 'start with peer check none'],
     [
       'running, data of a disk that was given up',
       used,
@@ -200,7 +200,7 @@ describe('with a membership file', () => {
       'running, data ahead of the file',
       found({ identity: identity({ incarnation: 3 }) }),
       running(),
-      'start asking nobody',
+      'start with peer check none',
     ],
     [
       'data of another cluster',
@@ -273,7 +273,7 @@ describe('a directory into which a snapshot was restored', () => {
 
   test('bootstraps the new cluster, after asking its peers whether it did so before', () => {
     const plan = planStart(configured(), directory, undefined)
-    expect(plan).toMatchObject({ type: 'start', identity: restored, asks: 'whoeverAnswers' })
+    expect(plan).toMatchObject({ type: 'start', identity: restored, peerCheck: 'bestEffort' })
     expect(plan).toMatchObject({ voters: INITIAL_MEMBERS, members: INITIAL_MEMBERS })
   })
 
@@ -314,7 +314,7 @@ describe('a directory into which a snapshot was restored', () => {
 
   test('is treated as an ordinary one once the member has a log', () => {
     const later = found({ identity: restored })
-    expect(planStart(configured(), later, undefined)).toMatchObject({ asks: 'nobody' })
+    expect(planStart(configured(), later, undefined)).toMatchObject({ peerCheck: 'none' })
   })
 
   test.each([
@@ -344,7 +344,7 @@ describe('a directory into which a snapshot was restored', () => {
   ])('under a membership file %s', (_, document, expected) => {
     const plan = planStart(configured(), directory, { document, problem: undefined })
     expect(plan.type === 'park' ? plan.directory.state : plan.type).toBe(expected)
-    const asks = document.formed === true ? 'aMajority' : 'whoeverAnswers'
-    expect(plan.type === 'start' ? plan.asks : asks).toBe(asks)
+    const peerCheck = document.formed === true ? 'majority' : 'bestEffort'
+    expect(plan.type === 'start' ? plan.peerCheck : peerCheck).toBe(peerCheck)
   })
 })

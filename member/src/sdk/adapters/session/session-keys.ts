@@ -1,5 +1,6 @@
-// Keeps each session in one key with a deadline. Every operation here is idempotent, so it is
-// repeated if a failover leaves its outcome unknown.
+// Keeps each session in one key with a deadline. An operation is repeated if a failover leaves its
+// outcome unknown. That includes a touch, which is not idempotent: a delayed first attempt can give
+// a newer value the earlier lifetime. It cannot change a value or bring a deleted session back.
 
 import { systemClock } from '../../../../../lib/clock.ts'
 import { hasCode } from '../../../../../lib/errors.ts'

@@ -1,5 +1,5 @@
 // etcd's Cluster service lists and changes the members. The rules are in
-// node/cluster/change-rules.ts, and this file translates their refusals into etcd's statuses.
+// store/node/cluster/change-rules.ts, and this file translates their refusals into etcd's statuses.
 
 import { parsePeerUrl } from '../../../config/address.ts'
 import { CLUSTER_MEMBERS_MAX } from '../../../config/limits.ts'

@@ -81,7 +81,7 @@ export class MembershipCoordinator {
     this.#options.timers.after(PROMOTION_CHECK_MS, () => void this.#promoteWaiting())
   }
 
-  /** With two voters, the leader cannot remove itself (raft/membership.ts). */
+  /** With two voters, the leader cannot remove itself (store/raft/membership.ts). */
   #needsLeadershipTransfer({ action, id, epoch }: MemberChangeRequest): boolean {
     const { identity, leader, stateMachine } = this.#options.member
     const isOwnRemoval = action === 'remove' && id === identity.memberId && id === leader

@@ -122,7 +122,7 @@ function planNamed(configured: ConfiguredStart, cluster: FoundCluster, path: str
   }
   if (own === undefined) {
     const why = listDifferenceOf(cluster, configured) ?? UNEQUAL
-    // Users of etcd's command line get etcdctl commands instead (boot/rejoin-advice.ts).
+    // Users of etcd's command line get etcdctl commands instead (server/boot/rejoin-advice.ts).
     const remedy = configured.trustsDataDir ? '' : `: raftbase member add ${name}`
     const reason = `${why}; ${name} has not been added${remedy}`
     return refuseList(configured, cluster, reason)
@@ -187,7 +187,7 @@ function start(
       .map(({ id, name, peerUrls }) => ({ id, name, peerUrls })),
     // The cluster's response may be stale: another process may have participated under this ID
     // since.
-    asks: 'aMajority',
+    peerCheck: 'majority',
     voters: members.filter(({ role }) => role === 'voter'),
   }
 }

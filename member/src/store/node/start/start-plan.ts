@@ -54,7 +54,7 @@ export interface ConfiguredStart {
   readonly assignment?: Assignment | undefined
 }
 
-/** The member that an instance's agent starts (discovery/agent.ts). */
+/** The member that an instance's agent starts (server/discovery/agent.ts). */
 export interface Assignment {
   /** This is the identity in the data directory, or one that no member has used. */
   readonly identity: Identity
@@ -105,11 +105,11 @@ export type StartPlan =
       /** The peers that a joined member talks to until its log has the membership. */
       readonly peers: readonly PeerAddress[]
       /**
-       * Which voters must first be asked whether this member has participated before. While the
-       * cluster may not exist yet, any that respond are enough. Once it has formed, so many must
-       * respond that every majority includes one of them.
+       * How the member asks the voters whether it has participated before. While the cluster may not
+       * exist yet, the check is `bestEffort`, and no voter has to respond. Once the cluster has
+       * formed, so many must respond that every `majority` includes one of them.
        */
-      readonly asks: 'nobody' | 'whoeverAnswers' | 'aMajority'
+      readonly peerCheck: 'none' | 'bestEffort' | 'majority'
       /** The voters to ask. The list includes this member if it is a voter. */
       readonly voters: readonly InitialMember[]
       /**
@@ -185,7 +185,7 @@ function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory
     stored !== undefined &&
     isAloneAmongPeers(stored.initialCluster, describeInitialCluster(initialCluster))
   if (stored !== undefined && configured.trustsDataDir && !isSplit) {
-    return recorded === undefined ? beginRestored(stored, 'whoeverAnswers') : resume(stored)
+    return recorded === undefined ? beginRestored(stored, 'bestEffort') : resume(stored)
   }
   const token = tokenOf(configured, recorded)
   const listed = configured.discoveredAs ?? name
@@ -195,14 +195,14 @@ function planFromSettings(configured: ConfiguredStart, directory: FoundDirectory
     const [isNewCluster, isRestored] = [isNew && !isOwn, recorded === undefined]
     const error = foreignDirectory({ stored, configured: identity, path, isNewCluster, isRestored })
     if (error !== undefined) return { type: 'refuse', error }
-    if (recorded === undefined) return beginRestored(stored, 'whoeverAnswers')
+    if (recorded === undefined) return beginRestored(stored, 'bestEffort')
     const isOther = isNew && stored.initialCluster !== identity.initialCluster
     return isOther ? { ...resume(stored), recorded: stored.initialCluster } : resume(stored)
   }
   if (!isNew) {
     return { type: 'join', peers: initialCluster.filter((member) => member.name !== name) }
   }
-  return bootstrap(identity, initialCluster, 'whoeverAnswers')
+  return bootstrap(identity, initialCluster, 'bestEffort')
 }
 
 /** A blank initial member still passes the bootstrap gate. */
@@ -236,11 +236,7 @@ function planBlank(configured: ConfiguredStart, document: MembershipDocument): S
   const made = identityOf({ token, name, members: initialMembers, incarnation: own.incarnation })
   const identity = { ...made, clusterId: document.clusterId ?? made.clusterId }
   if (phase === 'Bootstrapping') {
-    return bootstrap(
-      identity,
-      initialMembers,
-      document.formed === true ? 'aMajority' : 'whoeverAnswers',
-    )
+    return bootstrap(identity, initialMembers, document.formed === true ? 'majority' : 'bestEffort')
   }
   if (own.state === 'Voter') return parkAwaiting(identity)
   return {
@@ -251,7 +247,7 @@ function planBlank(configured: ConfiguredStart, document: MembershipDocument): S
     peers: peersIn(document, name),
     // The file may be behind the log. A learner that has since been promoted and has lost its disk
     // must not participate either.
-    asks: 'aMajority',
+    peerCheck: 'majority',
     voters: votersIn(document),
   }
 }
@@ -260,14 +256,14 @@ function planBlank(configured: ConfiguredStart, document: MembershipDocument): S
 function bootstrap(
   identity: Identity,
   initialMembers: readonly InitialMember[],
-  asks: 'whoeverAnswers' | 'aMajority',
+  peerCheck: 'bestEffort' | 'majority',
 ): StartPlan {
   return {
     type: 'start',
     identity,
     members: initialMembers,
     peers: [],
-    asks,
+    peerCheck,
     voters: initialMembers,
   }
 }
@@ -287,7 +283,7 @@ function planRestored(
       const detail = `${RESTORED_ALONE}, but the membership file lists several members: restore each of them into an empty directory with -membership-file`
       return park('ForeignCluster', detail, 'DATA_DIR_FOREIGN')
     }
-    return beginRestored(restored, document.formed === true ? 'aMajority' : 'whoeverAnswers')
+    return beginRestored(restored, document.formed === true ? 'majority' : 'bestEffort')
   }
   return park('Fresh', 'a snapshot was restored here, but the cluster exists already')
 }
@@ -352,7 +348,7 @@ function resume(
   peers: readonly PeerAddress[] = [],
 ): Extract<StartPlan, { type: 'start' }> {
   const members = membersOf(identity.initialCluster)
-  return { type: 'start', identity, members, peers, asks: 'nobody', voters: [] }
+  return { type: 'start', identity, members, peers, peerCheck: 'none', voters: [] }
 }
 
 /**
@@ -360,8 +356,8 @@ function resume(
  * second time, it has forgotten what it did after the first. So it asks its peers, as a blank
  * member does.
  */
-function beginRestored(identity: Identity, asks: 'whoeverAnswers' | 'aMajority'): StartPlan {
-  return bootstrap(identity, membersOf(identity.initialCluster), asks)
+function beginRestored(identity: Identity, peerCheck: 'bestEffort' | 'majority'): StartPlan {
+  return bootstrap(identity, membersOf(identity.initialCluster), peerCheck)
 }
 
 export function membersOf(initialCluster: string): readonly InitialMember[] {

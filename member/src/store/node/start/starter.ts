@@ -235,7 +235,7 @@ export class Starter {
       else await this.#stayFenced(locked, plan.fencedBy)
       return undefined
     }
-    if (plan.asks === 'nobody') return plan
+    if (plan.peerCheck === 'none') return plan
     const obstacle = await this.#ask(plan, found.restored !== undefined)
     if (obstacle === undefined) return plan
     if (membership === undefined) {
@@ -280,7 +280,7 @@ export class Starter {
    * Asks the other voters about this member, which has no log. Returns undefined if it may start.
    */
   async #ask(
-    { identity, voters, asks }: Startable,
+    { identity, voters, peerCheck }: Startable,
     isRestored: boolean,
   ): Promise<DataDirectoryStatus | undefined> {
     const { queryPeers, configured } = this.#options
@@ -297,7 +297,7 @@ export class Starter {
       return awaitingReplacement(identity, known.name, isRestored ? 'restored' : 'blank')
     }
     const needed = quorumOf(voters.length)
-    if (asks === 'whoeverAnswers' || answered >= needed) return undefined
+    if (peerCheck === 'bestEffort' || answered >= needed) return undefined
     this.#retriesOnTimer = true
     return unanswered(answered, needed)
   }

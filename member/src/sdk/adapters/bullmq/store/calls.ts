@@ -1,4 +1,4 @@
-// The calls of a program that await their outcome, in order, each with a number and a deadline.
+// The calls of a program that await their outcome, in order, each with a number and a timeout.
 
 import type { TimerHandle } from '../../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../../lib/errors.ts'
