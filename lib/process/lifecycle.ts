@@ -180,7 +180,7 @@ async function stopInTime(options: RunOptions, starting: Promise<Running>): Prom
 async function failInTime(
   options: RunOptions,
   err: unknown,
-  message: LOG_EVENTS.startFailed | 'failed',
+  message: typeof LOG_EVENTS.startFailed | 'failed',
 ): Promise<number> {
   const code = fail(options, err, message)
   await readyToExit(options.timers)
@@ -190,7 +190,7 @@ async function failInTime(
 function fail(
   { log, onFailure }: RunOptions,
   err: unknown,
-  message: LOG_EVENTS.startFailed | 'stop failed' | 'failed',
+  message: typeof LOG_EVENTS.startFailed | 'stop failed' | 'failed',
 ): number {
   // The manual's section for this error has the remedy.
   const see =

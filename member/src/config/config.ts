@@ -31,6 +31,7 @@ import {
 } from './address.ts'
 import { type ClusterConfig, parseExistingCluster, readCluster } from './cluster-config.ts'
 import { type AutoCompaction, readAutoCompaction } from './compaction-config.ts'
+import { START_PHRASES } from './etcd-phrases.ts'
 import { etcdVariables } from './etcd-variables.ts'
 import { isForeignVariable } from './foreign-variables.ts'
 import { type GrpcConfig, readGrpc } from './grpc-config.ts'
@@ -375,7 +376,7 @@ function checkCluster(config: MemberConfig, reader: SettingsReader): void {
   const own = config.initialCluster.find((member) => member.name === name)
   if (own === undefined) {
     const names = config.initialCluster.map((member) => member.name).join(', ')
-    const reason = `couldn't find local name "${name}" in the initial cluster configuration, which has ${names}: -name has to be one of them`
+    const reason = `${START_PHRASES.noLocalName} "${name}" in the initial cluster configuration, which has ${names}: -name has to be one of them`
     return reader.refuse('initial-cluster', reason)
   }
   if (!reader.areValid('peer-url', 'advertise-peer-url')) return
@@ -383,7 +384,7 @@ function checkCluster(config: MemberConfig, reader: SettingsReader): void {
   const isDerived = !reader.isGiven('advertise-peer-url')
   const advertised = `--initial-advertise-peer-urls=${advertisePeerUrls.join(',')}`
   const source = isDerived ? ` (${reader.field('peer-url')}, as nothing else is advertised)` : ''
-  const reason = `--initial-cluster has ${name}=${own.peerUrls.join(',')} but missing from ${advertised}${source}: both have to be the same`
+  const reason = `--initial-cluster has ${name}=${own.peerUrls.join(',')} ${START_PHRASES.missingUrl} ${advertised}${source}: both have to be the same`
   reader.refuse('advertise-peer-url', reason)
 }
 

@@ -148,8 +148,8 @@ export interface AdmissionLimits {
 }
 
 /**
- * Returns the limits for store/node/requests/admission.ts. A read that takes half an election timeout is
- * too slow.
+ * Returns the limits for store/node/requests/admission.ts. A read that takes half an election
+ * timeout is too slow.
  */
 export function admissionLimits(electionMs: number): AdmissionLimits {
   return {

@@ -14,6 +14,7 @@ import {
   unwrap,
   whyNoPath,
 } from '../../../lib/config/typed-text.ts'
+import { START_PHRASES } from './etcd-phrases.ts'
 import { CLUSTER_MEMBERS_MAX, NAME_LENGTH_MAX, TOKEN_LENGTH_MAX, URLS_MAX } from './limits.ts'
 import { parsePeerUrl } from './address.ts'
 
@@ -164,7 +165,7 @@ export function parseInitialCluster(
     const other = namesByUrl.get(parsedUrl.value)
     if (other !== undefined) {
       return refused(
-        `initial cluster ${text} has duplicate url ${parsedUrl.value}, of ${other} and of ${name}`,
+        `initial cluster ${text} ${START_PHRASES.duplicateUrl} ${parsedUrl.value}, of ${other} and of ${name}`,
       )
     }
     namesByUrl.set(parsedUrl.value, name)
@@ -178,7 +179,7 @@ export function parseInitialCluster(
 
 /** Uses etcd's wording. */
 function unusable(what: string): { readonly ok: false; readonly reason: string } {
-  return refused(`error setting up initial cluster: ${what}`)
+  return refused(`${START_PHRASES.badCluster}: ${what}`)
 }
 
 function splitOnce(text: string): readonly [string, string | undefined] {

@@ -9,6 +9,7 @@ import { readMaterial, type TlsFiles } from '../../../lib/tls/material.ts'
 import { type Parsed, splitList } from '../../../lib/config/typed-text.ts'
 import { type FileContent, NOT_A_FILE } from '../../../lib/config/watched-files.ts'
 import { isLoopback, isSecureUrl, type ListenAddress } from './address.ts'
+import { START_PHRASES } from './etcd-phrases.ts'
 import { oneOf, parsePath } from './setting-values.ts'
 import type { SettingsReader } from './settings-reader.ts'
 import { CIPHER_SUITES, TLS_VERSIONS, type TlsSettingName } from './tls-settings.ts'
@@ -198,12 +199,12 @@ export function checkTlsUrls(
     const secure = listen.find(({ isSecure }) => isSecure)
     const isValid = reader.areValid(setting, certificate, key, auto)
     if (secure === undefined || tls[kind] !== undefined || !isValid) continue
-    const reason = `TLS key/cert (--${certificate}, --${key}) must be provided for ${kind} url ${secure.url} with HTTPS scheme`
+    const reason = `${START_PHRASES.noCertificate} (--${certificate}, --${key}) must be provided for ${kind} url ${secure.url} with HTTPS scheme`
     reader.refuse(setting, reason)
   }
   const metrics = config.listenMetrics.find(({ isSecure }) => isSecure)
   if (metrics !== undefined && tls.client === undefined) {
-    const reason = `client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url ${metrics.url}`
+    const reason = `client ${START_PHRASES.noCertificate} (--cert-file, --key-file) must be provided for metrics secure url ${metrics.url}`
     reader.refuse('listen-metrics-urls', reason)
   }
   if (!reader.areValid('peer-url', 'advertise-peer-url', 'initial-cluster')) return

@@ -256,7 +256,7 @@ export function decodeStateHeader(bytes: Uint8Array): StateHeader {
   return readStateHeader(new Reader(bytes))
 }
 
-/** apply/client-sessions.ts describes these fields. */
+/** store/apply/client-sessions.ts describes these fields. */
 export interface ClientSessionsState {
   readonly clockMs: number
   readonly timeMs: number

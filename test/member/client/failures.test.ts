@@ -23,3 +23,11 @@ test.each<[Status, string, string]>([
   expect([error.code, error.message]).toEqual([code, expect.stringContaining(words)])
   expect(error.message).not.toContain('etcdserver')
 })
+
+test.each(['keyNotFound', 'leaseExists', 'tooManyOps'] as const)(
+  "the error for a member's refusal %s has that reason, also if a hint replaces its message",
+  (reason) => {
+    const error = errorOf({ status: { ...refusalStatus(reason), hint: 'other words' } })
+    expect(error).toMatchObject({ message: 'other words', details: { reason } })
+  },
+)

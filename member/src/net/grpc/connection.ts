@@ -1,6 +1,7 @@
 // The interface between the services and the transport of a call: headers, messages, flow control
 // and a final status. A call arrives over HTTP/2 (node-http2.ts or own-http2.ts), as JSON
-// (server/client-url/json-call.ts), or from the program that embeds the member (sdk/embed/port-calls.ts).
+// (server/client-url/json-call.ts), or from the program that embeds the member
+// (sdk/embed/port-calls.ts).
 
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Duplex } from 'node:stream'

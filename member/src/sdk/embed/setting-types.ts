@@ -1,7 +1,7 @@
 // The type that a program passes for each command-line setting, under its camel-case name. `make
 // generate` writes settings.gen.ts from these types.
 
-import type { SettingType } from '../../config/setting-row.ts'
+import type { SettingRow, SettingType } from '../../config/setting-row.ts'
 import { MEMBER_SETTINGS } from '../../config/settings.ts'
 import { withoutFlags } from './setting-names.ts'
 
@@ -41,7 +41,8 @@ export function acceptedOf(name: EmbeddedSetting): string {
 
 /** A duration needs a unit and is therefore text, but the 0 that turns it off may be a number. */
 export function acceptsZero(name: EmbeddedSetting): boolean {
-  return rowOf(name).isOffAtZero === true
+  const row: SettingRow = rowOf(name)
+  return row.isOffAtZero === true
 }
 
 export function isOfType(name: EmbeddedSetting, value: unknown): boolean {

@@ -1,6 +1,6 @@
 // Converts a long response to JSON piece by piece. The text is the same as `toJson` gives for the
-// whole, but none of it is retained (X4). It relies on how server/etcd-api/long-response.ts writes: fields
-// come in order, and a piece ends after a field or after the length of a nested message.
+// whole, but none of it is retained (X4). It relies on how server/etcd-api/long-response.ts writes:
+// fields come in order, and a piece ends after a field or after the length of a nested message.
 
 import { invariant } from '../../../../lib/assert.ts'
 import { Reader } from '../../wire/reader.ts'

@@ -1,6 +1,6 @@
 // The metrics that a member exports with etcd's names, labels and buckets, so that etcd's
-// dashboards and alerts work. member-metrics.ts feeds them, and server/etcd-api/call-metrics.ts counts the
-// calls of clients.
+// dashboards and alerts work. member-metrics.ts feeds them, and server/etcd-api/call-metrics.ts
+// counts the calls of clients.
 
 import { descriptorsMax } from './descriptors.ts'
 import { ETCD_VERSION } from '../../config/etcd-version.ts'

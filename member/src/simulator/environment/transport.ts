@@ -34,8 +34,8 @@ export class SimTransport implements Transport, Endpoint {
   readonly #addresses = new Map<MemberId, readonly string[]>()
   readonly #stated = new Map<MemberId, readonly string[]>()
   /**
-   * Callers from this cluster that this member does not know yet (store/transport/guests.ts). They count
-   * as peers in the meantime.
+   * Callers from this cluster that this member does not know yet (store/transport/guests.ts). They
+   * count as peers in the meantime.
    */
   readonly #guests = new Set<MemberId>()
   readonly #lastHeardMs = new Map<MemberId, number>()

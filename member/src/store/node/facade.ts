@@ -170,8 +170,8 @@ export interface ServingMember {
   transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId>
   /**
    * Works only on the leader and is idempotent: a change that is already in effect succeeds.
-   * Rejects as store/node/cluster/membership.ts describes, with MEMBERSHIP_CONFLICT if the newest change
-   * is not `expectedEpoch`.
+   * Rejects as store/node/cluster/membership.ts describes, with MEMBERSHIP_CONFLICT if the newest
+   * change is not `expectedEpoch`.
    */
   changeMembership(
     request: MembershipRequest,

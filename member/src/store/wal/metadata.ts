@@ -53,7 +53,7 @@ export const ETCD_GUARD_FILE = 'proxy'
 export const GIT_IGNORE_FILE = '.gitignore'
 /** The workers that share an embedded member keep a lock and an address here. It holds no data. */
 export const SHARING_FOLDER = 'sharing'
-/** These are the places in a data directory where a member's files can be (server/boot/data-layout.ts). */
+/** A member's files can be in these places of a data directory (server/boot/data-layout.ts). */
 export const STORE_PLACES = ['.', 'member/raftbase', 'member.moving/raftbase'] as const
 /** One version covers all files in a data directory. The member's status reports it. */
 export const STORAGE_FORMAT_VERSION = 1

@@ -1,4 +1,5 @@
-// Presents a point of an archive as a backup, from which tools/backup/restore.ts makes a data directory.
+// Presents a point of an archive as a backup, from which tools/backup/restore.ts makes a data
+// directory.
 
 import { hash } from 'node:crypto'
 import { showTime } from '../../../../lib/point-in-time.ts'

@@ -5,6 +5,7 @@
 import { join } from 'node:path'
 import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import { splitList } from '../../../../lib/config/typed-text.ts'
+import { START_PHRASES } from '../../config/etcd-phrases.ts'
 import { findStore, hasMemberData, isUnstartedRestore } from '../../server/boot/etcd-data.ts'
 import { isSecureUrl, parsePeerUrl } from '../../config/address.ts'
 import { parseExistingCluster } from '../../config/cluster-config.ts'
@@ -39,7 +40,7 @@ export async function bootstrap(given: Settings, options: BootstrapOptions): Pro
   if (entry.length > 0 && unlisted.length > 0 && entry.every((url) => urls.includes(url))) {
     const cluster = `--initial-cluster=${given.get('initial-cluster')}`
     options.found.problems.push(
-      `--${ADVERTISED} has ${unlisted.join(',')} but missing from ${cluster}`,
+      `--${ADVERTISED} has ${unlisted.join(',')} ${START_PHRASES.missingUrl} ${cluster}`,
     )
   }
   // When it listens on every address, etcd advertises the machine's address. The entry shows which

@@ -4,6 +4,7 @@
 
 import { splitInitialCluster } from '../../../../lib/contracts/membership-file.ts'
 import { type Parsed, parseBoolean, splitList } from '../../../../lib/config/typed-text.ts'
+import { START_PHRASES } from '../../config/etcd-phrases.ts'
 import { findStore, isUnstartedRestore } from '../../server/boot/etcd-data.ts'
 import { hostOf, isSecureUrl, parseAdvertiseUrl } from '../../config/address.ts'
 import type { MemberConfig } from '../../config/config.ts'
@@ -72,7 +73,7 @@ export async function discover(
     ({ urls, failure }) => urls.length > 1 && failure === undefined,
   )
   if (!members.ok) {
-    found.problems.push(`${field}: error setting up initial cluster: ${members.reason}`)
+    found.problems.push(`${field}: ${START_PHRASES.badCluster}: ${members.reason}`)
     return undefined
   }
   const { urls, own, failure } = members.value

@@ -3,6 +3,7 @@
 
 import { describeProblem } from '../../../../lib/config/config.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { isFoundAtStart } from '../../config/etcd-phrases.ts'
 import { etcdVersionProblems } from '../../config/etcd-version.ts'
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_USAGE } from '../../../../lib/process/exit-codes.ts'
 import type { Running } from '../../../../lib/process/lifecycle.ts'
@@ -23,11 +24,6 @@ import { openLog } from './log.ts'
 import { logReady, whenReady } from './ready.ts'
 import { type StartContext, startFollowingDns } from './rediscovery.ts'
 
-/**
- * Matches the problems that etcd detects only when it starts, rather than when it reads its flags.
- */
-const FOUND_AT_START =
-  /couldn't find local name|but missing from --|has duplicate url|error setting up initial|TLS key\/cert/
 const NOTIFY_ACCESS =
   'a child process reports readiness to systemd: add NotifyAccess=all to the unit unless it has that, or its start times out'
 const FILE_LOADED =
@@ -136,7 +132,7 @@ function argumentsOf(given: Given): readonly string[] {
 
 function refuse(log: Logger, problems: readonly string[], given: Given): number {
   for (const error of problems) {
-    log.fatal({ error }, FOUND_AT_START.test(error) ? 'discovery failed' : 'failed to verify flags')
+    log.fatal({ error }, isFoundAtStart(error) ? 'discovery failed' : 'failed to verify flags')
   }
   const message = terminationMessage(new RaftbaseError('CONFIG_INVALID', problems.join('; ')))
   const failed = writeTerminationMessage(message, given.get('termination-log')?.text || undefined)

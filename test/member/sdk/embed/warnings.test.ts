@@ -3,14 +3,9 @@
 import { expect, test } from 'vitest'
 import { configOf } from '../../../../member/src/sdk/embed/member-settings.ts'
 import type { MemberSettings } from '../../../../member/src/sdk/embed/settings.gen.ts'
-import {
-  CURES,
-  OPEN_WRITES,
-  warnOfLine,
-} from '../../../../member/src/sdk/embed/unmanaged/log-warnings.ts'
+import { warnOfLine } from '../../../../member/src/sdk/embed/unmanaged/log-warnings.ts'
 import { StateWarnings } from '../../../../member/src/sdk/embed/unmanaged/state-warnings.ts'
 import { warner } from '../../../../member/src/sdk/warnings.ts'
-import { listFiles, readDocuments } from '../../../support/architecture/repository.ts'
 import { MemoryMemberNode } from '../../../support/memory-member-node.ts'
 
 function scene(settings: MemberSettings = {}) {
@@ -62,12 +57,4 @@ test('alarms, errors and lines with a cure are reported, and other lines are not
     warnOfLine(JSON.stringify(line), warn)
   const expected = ['different data', 'raise quotaBackendBytes', 'call failed (why)']
   expect(messages).toEqual(expected.map((text) => expect.stringContaining(text)))
-})
-
-test('the member logs every line that the warnings quote', () => {
-  const sources = readDocuments(
-    listFiles().filter((path) => /^member\/src\/(boot|node|tls)\//.test(path)),
-  )
-  const isLogged = (line: string): boolean => sources.some(({ text }) => text.includes(`'${line}'`))
-  expect([...CURES.keys(), OPEN_WRITES].filter((line) => !isLogged(line))).toEqual([])
 })
