@@ -345,7 +345,7 @@ export const MEMBER_SETTINGS = [
     aliases: [],
     help: 'compact the oldest history before it fills the quota, instead of rejecting writes',
     ...toggle(true),
-    fallback: 'true, but false for a store created before 0.4.0',
+    fallback: 'true, but false for some upgraded or etcd stores',
     defaultValue: undefined,
     isDynamic: true,
     extendsEtcd: true,
