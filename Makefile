@@ -133,7 +133,7 @@ test-package: package $(OTHER_NODE) ## the npm package, installed in an empty fo
 # .ci/run and GitHub's workflows both ask for these two lists. Each target also has a row in .github/targets.json.
 .PHONY: list-ci list-nightly
 list-ci: ## name the targets that every commit must pass
-	@echo lint lint-workflows typecheck chart test test-integration test-oldest-kubernetes test-sim test-package test-e2e-containers test-e2e-kind
+	@echo lint lint-workflows typecheck docs chart test test-integration test-oldest-kubernetes test-sim test-package test-e2e-containers test-e2e-kind
 
 list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
@@ -267,10 +267,30 @@ generate: $(INSTALLED) ## regenerate codecs, alerts, the OpenAPI document, the s
 	@$(LOCKED_NODE) operator/generate-alerts.ts
 	@$(LOCKED_NODE) test/operator/api/generate-crd-types.ts
 	@$(LOCKED_NODE) member/package/settings.ts
-	@$(LOCKED_NODE) member/package/reference.ts
+	@$(MAKE) reference
 	@UPDATE_GOLDEN=1 vitest run test/member/rest/openapi.test.ts test/member/config/settings-doc.test.ts test/member/cli/commands-doc.test.ts
 	@UPDATE_GOLDEN=1 vitest run test/member/rest/routes-doc.test.ts test/docs.test.ts
 	@UPDATE_GOLDEN=1 vitest run test/operator/generated-docs.test.ts
+
+# The site's tools have their own lock file, so that only the next three targets install them.
+SITE_TOOLS := .site/node_modules/.install-stamp
+VITEPRESS := $(LOCKED_NODE) .site/node_modules/.bin/vitepress
+
+$(SITE_TOOLS): .site/package-lock.json | $(INSTALLED)
+	@cd .site && npm ci >/dev/null
+	@touch $@
+
+.PHONY: reference docs docs-preview
+reference: $(SITE_TOOLS) ## regenerate the API reference from the doc comments, and compile their examples
+	@$(LOCKED_NODE) .site/reference/main.ts
+
+docs: $(SITE_TOOLS) ## check the API reference and build the manual into dist/site; REPOSITORY_URL, TAG, SITE_PATH
+	@tsc -p .site
+	@$(LOCKED_NODE) .site/reference/main.ts --check
+	@$(VITEPRESS) build .site
+
+docs-preview: docs ## build the site and serve it
+	@exec $(VITEPRESS) preview .site
 
 .PHONY: version
 version: $(INSTALLED) ## copy the version of package.json to the sources, charts, examples and manual
@@ -350,10 +370,11 @@ install-manifest: ## write dist/install.yaml: what the chart installs by default
 	@rm $(DIST)/rendered.tmp
 
 # The steps of a release, in their order. docs/releasing.md lists their variables.
-RELEASE_STEPS := $(addprefix release-,check build push sign npm github)
+RELEASE_STEPS := $(addprefix release-,check publisher build push sign npm github)
 
 .PHONY: $(RELEASE_STEPS)
 release-check: ## check that TAG names the version of package.json, and that the changelog has it
+release-publisher: ## check that npm accepts this workflow as a publisher, or accepts NPM_TOKEN
 release-build: $(INSTALLED) ## build the images and dist/release from HEAD, with the addresses of REPOSITORY_URL
 release-push: ## push the images and the charts
 release-sign: ## write the checksums, and sign them, the images and the charts
@@ -364,4 +385,4 @@ $(RELEASE_STEPS): release-%:
 
 .PHONY: clean
 clean: ## remove what make builds; data and node_modules stay
-	@rm -rf dist coverage node_modules/.cache
+	@rm -rf dist .site/dist coverage node_modules/.cache

@@ -10,7 +10,7 @@ updates:
         patterns: ["*"]
 
   - package-ecosystem: npm
-    directory: /
+    directories: [/, /.site]
     schedule: {interval: weekly}
     cooldown: {default-days: 7}
     groups:

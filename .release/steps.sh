@@ -5,6 +5,8 @@ set -euo pipefail
 readonly step=$1 version=$2 output=$3
 readonly assets=$output/assets
 readonly images=(member operator) charts=(raftbase-operator raftbase-crds)
+readonly publisher_remedy="A trusted publisher that has never published expires after 48 hours: \
+create it again as docs/releasing.md describes, and rerun the failed jobs"
 read -ra architectures <<<"${ARCHITECTURES:-amd64 arm64}"
 
 fail() {
@@ -25,6 +27,32 @@ step_check() {
   [[ ${TAG:-} == "v$version" ]] || fail "TAG is '${TAG:-}', but package.json has version $version: use the tag v$version"
   grep -Eq "^## ${version//./\\.} \([0-9]{4}-[0-9]{2}-[0-9]{2}\)$" CHANGELOG.md ||
     fail "CHANGELOG.md has no dated section for this version: add the heading '## $version ($(date +%F))'"
+}
+
+npm_registry() {
+  local registry=${NPM_REGISTRY:-$(npm config get registry)}
+  echo "${registry%/}/"
+}
+
+request_with_token() {
+  curl --silent --show-error --fail --retry 3 --max-time 30 --header @- "${@:2}" <<<"Authorization: Bearer $1"
+}
+
+# This makes the token exchange with which `npm publish` begins, because `npm publish --dry-run` ignores its failure.
+step_publisher() {
+  local package=${NPM_PACKAGE:-raftbase} registry host identity
+  require_tools curl node
+  registry=$(npm_registry)
+  if [[ -n ${NPM_TOKEN:-} ]]; then
+    request_with_token "$NPM_TOKEN" "$registry-/whoami" >/dev/null || fail "npm did not accept NPM_TOKEN: renew or delete that secret"
+    return
+  fi
+  [[ -n ${ACTIONS_ID_TOKEN_REQUEST_URL:-} ]] || fail "this job has no identity: give it the permission id-token: write, or set NPM_TOKEN"
+  host=${registry#*://}
+  identity=$(request_with_token "$ACTIONS_ID_TOKEN_REQUEST_TOKEN" "$ACTIONS_ID_TOKEN_REQUEST_URL&audience=npm:${host%%[:/]*}")
+  identity=$(node --print 'JSON.parse(fs.readFileSync(0)).value' <<<"$identity")
+  request_with_token "$identity" --request POST "$registry-/npm/v1/oidc/token/exchange/package/${package/\//%2f}" >/dev/null ||
+    fail "npm did not accept this workflow as a publisher of $package. $publisher_remedy"
 }
 
 step_build() {
@@ -117,12 +145,12 @@ step_sign() {
 step_npm() {
   local registry settings=() channel=latest
   require_build
-  registry=${NPM_REGISTRY:-$(npm config get registry)}
-  registry=${registry%/}/
+  registry=$(npm_registry)
   if [[ $version == *-* ]]; then channel=next; fi
   # Without a token npm uses trusted publishing, or the login of the user.
   if [[ -n ${NPM_TOKEN:-} ]]; then settings=("npm_config_${registry#*:}:_authToken=\${NPM_TOKEN}"); fi
-  env "${settings[@]}" npm publish "$assets/raftbase-$version.tgz" --registry "$registry" --access public --tag $channel
+  env "${settings[@]}" npm publish "$assets/raftbase-$version.tgz" --registry "$registry" --access public --tag $channel ||
+    fail "npm did not accept the package. If it reports ENEEDAUTH, 403 or 404, check the publisher. $publisher_remedy"
 }
 
 step_github() {

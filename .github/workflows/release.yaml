@@ -15,6 +15,9 @@ jobs:
   tag:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
+    permissions:
+      contents: read
+      id-token: write
     steps:
       - uses: actions/checkout@93cb6efe18208431cddfb8368fd83d5badbf9bfd # v5.0.1
         with:
@@ -23,13 +26,10 @@ jobs:
         env:
           TAG: ${{ github.ref_name }}
       # Without this check, the job npm would fail only after the images and charts have been published.
-      - name: Check that the npm package exists, as trusted publishing requires
-        run: |
-          $HAS_TOKEN || npm view "$NPM_PACKAGE" name ||
-            { echo "::error::npm has no package $NPM_PACKAGE: create it as docs/releasing.md describes"; exit 1; }
+      - run: make release-publisher
         env:
-          NPM_PACKAGE: ${{ vars.NPM_PACKAGE || 'raftbase' }}
-          HAS_TOKEN: ${{ secrets.NPM_TOKEN != '' }}
+          NPM_PACKAGE: ${{ vars.NPM_PACKAGE }}
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
 
   ci:
     needs: tag
@@ -55,6 +55,11 @@ jobs:
         with:
           version: v4.3.1
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+      # The publisher may have expired during CI, or before this job was rerun.
+      - run: make release-publisher
+        env:
+          NPM_PACKAGE: ${{ vars.NPM_PACKAGE }}
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
       - run: make release-build
         env:
           REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
@@ -75,7 +80,7 @@ jobs:
           name: release
           path: dist/release
 
-  # Each of the last two jobs can be rerun alone with the files that were signed.
+  # Each of the next two jobs can be rerun alone with the files that were signed.
   npm:
     needs: artifacts
     runs-on: ubuntu-24.04
@@ -117,3 +122,45 @@ jobs:
       - run: make release-github
         env:
           GH_TOKEN: ${{ github.token }}
+
+  # The site describes the latest release, so a prerelease leaves it as it is. Its tools run without the right to publish.
+  site:
+    needs: github
+    if: ${{ !contains(github.ref_name, '-') }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: read
+      pages: read
+    steps:
+      - uses: actions/checkout@93cb6efe18208431cddfb8368fd83d5badbf9bfd # v5.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
+        with:
+          node-version: 24
+      - id: pages
+        uses: actions/configure-pages@45bfe0192ca1faeb007ade9deae92b16b8254a0d # v6.0.0
+      - run: make docs
+        env:
+          REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
+          TAG: ${{ github.ref_name }}
+          SITE_PATH: ${{ steps.pages.outputs.base_path }}
+      - uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0
+        with:
+          path: dist/site
+          retention-days: 30
+
+  pages:
+    needs: site
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@cd2ce8fcbc39b97be8ca5fce6e763baed58fa128 # v5.0.0
