@@ -49,7 +49,7 @@ export default defineConfig({
     socialLinks: repositoryUrl ? [{ icon: 'github', link: repositoryUrl }] : [],
     sidebar: sidebarOf(readFileSync(join(DOCS, 'README.md'), 'utf8')),
     outline: 'deep',
-    search: { provider: 'local', options: { detailedView: true } },
+    search: { provider: 'local' },
   },
   vite: {
     // Each page imports Vue, which is not installed in or above docs/. The pages are rendered

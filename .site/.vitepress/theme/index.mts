@@ -5,6 +5,7 @@ import mermaidUrl from '@mermaid-js/tiny/dist/mermaid.tiny.js?url'
 import { type Theme, useData } from 'vitepress'
 import DefaultTheme from 'vitepress/theme'
 import { defineComponent, h, onMounted, ref, useId, watch } from 'vue'
+import './style.css'
 
 declare const mermaid: {
   initialize(options: object): void

@@ -90,7 +90,7 @@ export const CONNECT_VALIDATORS: Validators<Omit<ConnectOptions, 'instance'>> = 
  * @example
  * import { connect } from 'raftbase'
  *
- * await using cluster = connect({ endpoints: ['http://10.0.0.1:2379', 'http://10.0.0.2:2379'] })
+ * const cluster = connect({ endpoints: ['http://10.0.0.1:2379', 'http://10.0.0.2:2379'] })
  */
 export function connect(options: ConnectOptions | DiscoveredOptions = {}): ConnectedCluster {
   const hasEndpoints = (options as Partial<ConnectOptions> | null)?.endpoints !== undefined

@@ -59,7 +59,7 @@ export interface MemberOptions extends MemberSettings, LoginOptions {
  * @example
  * import { startMember } from 'raftbase'
  *
- * await using member = await startMember({
+ * const member = await startMember({
  *   name: 'n2',
  *   peerUrl: 'http://10.0.0.2:2380',
  *   clientUrl: 'http://10.0.0.2:2379',

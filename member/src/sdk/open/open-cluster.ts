@@ -68,7 +68,7 @@ const NEEDS_ENDPOINTS: Validator = {
  * @example
  * import { openCluster } from 'raftbase'
  *
- * await using cluster = await openCluster()
+ * const cluster = await openCluster()
  * await cluster.kv.put('greeting', 'hello')
  */
 export async function openCluster(options: OpenOptions = {}): Promise<OpenedCluster> {
