@@ -265,7 +265,7 @@ fmt: $(INSTALLED) ## format the sources
 generate: $(INSTALLED) ## regenerate codecs, alerts, the OpenAPI document, the settings' types and table, and the package reference
 	@$(LOCKED_NODE) member/proto/generate.ts
 	@$(LOCKED_NODE) operator/generate-alerts.ts
-	@$(LOCKED_NODE) test/operator/api/generate-crd-types.ts
+	@$(LOCKED_NODE) operator/generate-crds/main.ts
 	@$(LOCKED_NODE) member/package/settings.ts
 	@$(MAKE) reference
 	@UPDATE_GOLDEN=1 vitest run test/member/rest/openapi.test.ts test/member/config/settings-doc.test.ts test/member/cli/commands-doc.test.ts

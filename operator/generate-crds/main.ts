@@ -3,6 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { renderReference } from './reference.ts'
 import { readCrd } from './schema.ts'
+import { renderDefaults, renderTypes } from './types.ts'
 
 /** Returns the text of each generated file by its path in the repository. */
 export function generatedFiles(): Readonly<Record<string, string>> {
@@ -10,6 +11,8 @@ export function generatedFiles(): Readonly<Record<string, string>> {
   const crds = [cluster, readCrd('raftbackups'), readCrd('raftbackupschedules')]
   return {
     'docs/crd-reference.md': renderReference(crds),
+    'operator/src/api/crd-types.gen.ts': renderTypes(crds),
+    'operator/src/api/crd-defaults.gen.ts': renderDefaults(cluster.spec),
   }
 }
 

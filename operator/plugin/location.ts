@@ -2,7 +2,7 @@
 // form in the CRDs.
 
 import { defined } from '../../lib/defined.ts'
-import type { BackupLocation } from '../src/api/backup.ts'
+import type { BackupLocation } from '../src/api/crd-types.gen.ts'
 import { Failure } from './failure.ts'
 import type { Flag, Flags } from './flags.ts'
 

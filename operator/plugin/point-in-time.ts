@@ -4,13 +4,8 @@
 import type { ArchivePoint } from '../../lib/contracts/archive-report.ts'
 import { defined } from '../../lib/defined.ts'
 import { isLatest, parsePointInTime, POINT_FORMS, showTime } from '../../lib/point-in-time.ts'
-import {
-  archiveFolder,
-  type ArchiveStatus,
-  locationOf,
-  type PointInTimeSpec,
-} from '../src/api/archive.ts'
-import type { RestoreSpec } from '../src/api/day-two.ts'
+import { archiveFolder, locationOf } from '../src/api/archive.ts'
+import type { ArchiveStatus, PointInTimeSpec, RestoreSpec } from '../src/api/crd-types.gen.ts'
 import type { KubeObject } from '../src/api/kube-object.ts'
 import { clusterOf } from './cluster.ts'
 import { Failure } from './failure.ts'

@@ -4,7 +4,7 @@
 import type { Counter, Family, Registry, Sample } from '../../lib/telemetry/metrics.ts'
 import { GATES, type Gate } from './api/gates.ts'
 import type { ObjectKey } from './api/kube-object.ts'
-import type { RaftClusterStatus } from './api/raft-cluster.ts'
+import type { RaftClusterStatus } from './api/crd-types.gen.ts'
 import type { ReconcileObserver } from './reconcile/reconcile-observer.ts'
 
 const SERIES_MAX = 10_000

@@ -5,9 +5,8 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { SPEC_DEFAULTS } from '../../operator/src/api/defaults.ts'
+import { withDefaults } from '../../operator/src/api/defaults.ts'
 import { CONDITION_TYPES } from '../../operator/src/api/conditions.ts'
-import { PHASES } from '../../operator/src/api/raft-cluster.ts'
 import { plan } from '../../operator/src/reconcile/plan.ts'
 import { ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import { eventually } from '../support/eventually.ts'
@@ -73,30 +72,8 @@ describe('the definition of RaftCluster', () => {
     expect(ofSpec.filter((rule) => rule['fieldPath'] === undefined)).toEqual([])
   })
 
-  test('has the defaults that the operator takes for absent fields', () => {
-    const { spec } = root['properties'] as Record<string, Json>
-    const { services, clusterDomain, monitoring, ...defaults } = SPEC_DEFAULTS
-    for (const [field, value] of Object.entries(defaults)) {
-      expect([field, (spec!['properties'] as Record<string, Json>)[field]!['default']]).toEqual([
-        field,
-        value,
-      ])
-    }
-    // These have no default in the schema, so that a stored object has only what its user wrote.
-    expect([services.client.type, services.leader.enabled]).toEqual(['ClusterIP', false])
-    expect(clusterDomain).toBe('cluster.local')
-    const none = { enabled: false, labels: {} }
-    expect(monitoring).toEqual({ podMonitor: none, prometheusRule: none })
-  })
-
   test('fits into the 256 KiB of annotations in which client-side apply keeps a copy', () => {
     expect(JSON.stringify(CRD).length).toBeLessThan(200 * 1024)
-  })
-
-  test('lists the phases that the operator reports', () => {
-    const { status } = root['properties'] as Record<string, Json>
-    const { phase } = status!['properties'] as Record<string, Json>
-    expect(phase!['enum']).toEqual([...PHASES])
   })
 })
 
@@ -345,8 +322,11 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
 
   test('has its defaults filled in', async () => {
     const answer = await create(resource({}))
-    const { services: _, clusterDomain: _domain, monitoring: _none, ...stored } = SPEC_DEFAULTS
-    expect(answer.body['spec']).toEqual({ ...stored, version: '0.1.0' })
+    const stored = answer.body['spec'] as Json
+    expect(withDefaults({ version: '0.1.0' })).toMatchObject(stored)
+    expect(Object.keys(stored).toSorted().join(' ')).toBe(
+      'deletionProtection disruption paused raft replicas scheduling selfHeal storage update version',
+    )
   })
 
   test('keeps spec and status apart', async () => {

@@ -7,7 +7,7 @@ import { CONDITION_REASONS } from '../../operator/src/api/conditions.ts'
 import { EVENT_REASONS } from '../../operator/src/api/event-reasons.ts'
 import { GATES } from '../../operator/src/api/gates.ts'
 import { manualLinkFor } from '../../operator/src/api/manual-links.ts'
-import { PHASES } from '../../operator/src/api/raft-cluster.ts'
+import { readCrd } from '../../operator/generate-crds/schema.ts'
 
 function read(path: string): string {
   return readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
@@ -71,7 +71,7 @@ describe('docs/operator.md', () => {
     const documented = rowsOf('Phases')
       .slice(1)
       .map(([status]) => status!)
-    expect(documented).toEqual([...PHASES])
+    expect(documented).toEqual(readCrd('raftclusters').status.properties!['phase']!.enum)
   })
 })
 

@@ -2,12 +2,8 @@
 
 import { defined } from '../../../lib/defined.ts'
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
-import {
-  type BackupLocation,
-  isGood,
-  type RaftBackup,
-  readRaftBackup,
-} from '../../src/api/backup.ts'
+import { isGood, type RaftBackup, readRaftBackup } from '../../src/api/backup.ts'
+import type { BackupLocation } from '../../src/api/crd-types.gen.ts'
 import type { KubeObject } from '../../src/api/kube-object.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import { apiVersionOf, RAFT_BACKUP_SCHEDULES, RAFT_BACKUPS } from '../../src/api/resource-types.ts'

@@ -4,7 +4,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
-import type { RecoverySpec } from '../../src/api/day-two.ts'
+import type { RecoverySpec } from '../../src/api/crd-types.gen.ts'
 import type { KubeObject } from '../../src/api/kube-object.ts'
 import { withoutManualLink } from '../../src/api/manual-links.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'

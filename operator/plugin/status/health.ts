@@ -3,7 +3,8 @@
 
 import { faultToleranceOf } from '../../../lib/health.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
-import { type Condition, conditionOf } from '../../src/api/conditions.ts'
+import { conditionOf } from '../../src/api/conditions.ts'
+import type { Condition } from '../../src/api/crd-types.gen.ts'
 import { withoutManualLink } from '../../src/api/manual-links.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import type { Advice } from '../command.ts'

@@ -3,7 +3,8 @@
 // missing.
 
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
-import type { MemberStatus, RaftCluster } from '../../src/api/raft-cluster.ts'
+import type { RaftCluster } from '../../src/api/raft-cluster.ts'
+import type { MemberStatus } from '../../src/api/crd-types.gen.ts'
 import { clientPodsOf, type MemberPod } from '../cluster.ts'
 import type { Advice } from '../command.ts'
 import { isFailure, orFailure } from '../failure.ts'

@@ -1,9 +1,8 @@
 // Determines from a cluster's status alone whether it can be recovered, from which member, and what
 // that would lose.
 
-import type { LastBackup } from '../../src/api/backup-health.ts'
+import type { LastBackup, SurvivorStatus } from '../../src/api/crd-types.gen.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
-import type { SurvivorStatus } from '../../src/api/day-two.ts'
 import { withoutManualLink } from '../../src/api/manual-links.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import { Failure } from '../failure.ts'

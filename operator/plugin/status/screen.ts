@@ -1,6 +1,6 @@
 // Renders the output of `status`: the overall health, what to do, the facts, and the members.
 
-import type { ArchiveStatus } from '../../src/api/archive.ts'
+import type { ArchiveStatus } from '../../src/api/crd-types.gen.ts'
 import { conditionOf, failingPodOf } from '../../src/api/conditions.ts'
 import { withoutManualLink } from '../../src/api/manual-links.ts'
 import { clientsName } from '../../src/api/names.ts'

@@ -3,6 +3,7 @@
 
 import { isGood, newestFirst, type RaftBackup, type RaftBackupSchedule } from './backup.ts'
 import { CONDITION_REASONS } from './conditions.ts'
+import type { LastBackup } from './crd-types.gen.ts'
 
 export const BACKUP_HEALTH_REASONS = CONDITION_REASONS.BackupHealthy
 export type BackupHealthReason = (typeof BACKUP_HEALTH_REASONS)[number]
@@ -11,16 +12,6 @@ export interface BackupFinding {
   readonly status: 'True' | 'False' | 'Unknown'
   readonly reason: BackupHealthReason
   readonly message: string
-}
-
-export interface LastBackup {
-  /** The name of the RaftBackup. */
-  readonly name: string
-  readonly completionTime: string
-  readonly revision: number
-  readonly sizeBytes: number
-  readonly verified: boolean
-  readonly url: string
 }
 
 export interface BackupHealth {

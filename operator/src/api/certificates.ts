@@ -95,7 +95,7 @@ export function issuerOf(
   cluster: RaftCluster,
 ): { readonly name: string; readonly kind: 'Issuer' | 'ClusterIssuer' } | undefined {
   const issuer = sourceOf(cluster)?.issuerRef
-  return issuer === undefined ? undefined : { name: issuer.name, kind: issuer.kind ?? 'Issuer' }
+  return issuer === undefined ? undefined : { name: issuer.name, kind: issuer.kind }
 }
 
 /** Names the cert-manager Certificate and the Secret that it produces. */

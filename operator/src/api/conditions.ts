@@ -3,6 +3,7 @@
 // docs/operator.md lists every type and reason, and a test checks that.
 
 import { withManualLink } from './manual-links.ts'
+import type { Condition } from './crd-types.gen.ts'
 
 export const CONDITION_TYPES = [
   'Ready',
@@ -213,22 +214,11 @@ export const CONDITION_REASONS = {
 
 export type ReasonOf<Type extends ConditionType> = (typeof CONDITION_REASONS)[Type][number]
 
-type ConditionStatus = 'True' | 'False' | 'Unknown'
-
-export interface Condition {
-  readonly type: string
-  readonly status: ConditionStatus
-  readonly observedGeneration?: number
-  readonly lastTransitionTime: string
-  readonly reason: string
-  readonly message: string
-}
-
 /** The current value of a condition, without its history. */
 export type Finding = {
   readonly [Type in ConditionType]: {
     readonly type: Type
-    readonly status: ConditionStatus
+    readonly status: Condition['status']
     readonly reason: ReasonOf<Type>
     readonly message: string
   }

@@ -1,84 +1,31 @@
-// The defaults of a RaftCluster's spec, which a test compares with crds/raftclusters.yaml. The API
-// server fills in most of them. This module does so for optional sections, and for objects that
-// were stored before a field existed.
+// Fills in the defaults of a RaftCluster's spec, which come from crds/raftclusters.yaml. The API
+// server stores most of them. This module adds those of optional sections, and those of fields
+// that the installed CRD does not have yet.
 
-import { defined } from '../../../lib/defined.ts'
-import type { RaftClusterSpec, TlsSpec } from './raft-cluster.ts'
+import { SPEC_DEFAULTS } from './crd-defaults.gen.ts'
+import type { RaftClusterSpec } from './crd-types.gen.ts'
 
-export const SPEC_DEFAULTS = {
-  replicas: 3,
-  paused: false,
-  deletionProtection: false,
-  clusterDomain: 'cluster.local',
-  storage: { size: '8Gi', whenDeleted: 'Retain', whenScaled: 'Delete' },
-  scheduling: { antiAffinity: 'Preferred' },
-  raft: { heartbeatInterval: '100ms', electionTimeout: '1s', snapshotLogSize: '64Mi' },
-  services: { client: { type: 'ClusterIP' }, leader: { enabled: false } },
-  disruption: { pdb: 'Managed', unhealthyPodEviction: 'IfHealthyBudget' },
-  update: {
-    strategy: 'Rolling',
-    minHealthySeconds: 10,
-    progressDeadlineSeconds: 600,
-    onFailure: 'Pause',
-    backupBefore: 'IfConfigured',
-  },
-  selfHeal: { mode: 'Automatic', unreachableSeconds: 600, maxReplacementsPerHour: 1 },
-  monitoring: {
-    podMonitor: { enabled: false, labels: {} },
-    prometheusRule: { enabled: false, labels: {} },
-  },
-} as const
-
-/** These apply to each part of `spec.tls` that is present. */
-const TLS_DEFAULTS = {
-  client: { mode: 'Mutual', duration: '2160h' },
-  peer: { duration: '2160h' },
-} as const
-
-const AUTH_DEFAULTS = { enabled: false } as const
-
-/** Fills in the absent fields. `spec` must conform to the schema. */
-export function withDefaults(spec: unknown): RaftClusterSpec {
-  const given = (spec ?? {}) as Partial<RaftClusterSpec>
-  return {
-    replicas: given.replicas ?? SPEC_DEFAULTS.replicas,
-    version: given.version ?? '',
-    ...defined({ application: given.application }),
-    paused: given.paused ?? SPEC_DEFAULTS.paused,
-    deletionProtection: given.deletionProtection ?? SPEC_DEFAULTS.deletionProtection,
-    clusterDomain: given.clusterDomain ?? SPEC_DEFAULTS.clusterDomain,
-    image: { ...given.image },
-    storage: { ...SPEC_DEFAULTS.storage, ...given.storage },
-    resources: { ...given.resources },
-    scheduling: { ...SPEC_DEFAULTS.scheduling, ...given.scheduling },
-    podMetadata: { ...given.podMetadata },
-    ...defined({ pod: given.pod, serviceAccount: given.serviceAccount }),
-    raft: { ...SPEC_DEFAULTS.raft, ...given.raft },
-    server: { ...given.server },
-    services: {
-      ...given.services,
-      client: { ...SPEC_DEFAULTS.services.client, ...given.services?.client },
-      leader: { ...SPEC_DEFAULTS.services.leader, ...given.services?.leader },
-    },
-    disruption: { ...SPEC_DEFAULTS.disruption, ...given.disruption },
-    update: { ...SPEC_DEFAULTS.update, ...given.update },
-    selfHeal: { ...SPEC_DEFAULTS.selfHeal, ...given.selfHeal },
-    monitoring: {
-      podMonitor: { ...SPEC_DEFAULTS.monitoring.podMonitor, ...given.monitoring?.podMonitor },
-      prometheusRule: {
-        ...SPEC_DEFAULTS.monitoring.prometheusRule,
-        ...given.monitoring?.prometheusRule,
-      },
-    },
-    ...(given.tls === undefined ? {} : { tls: tlsOf(given.tls) }),
-    ...(given.auth === undefined ? {} : { auth: { ...AUTH_DEFAULTS, ...given.auth } }),
-    ...defined({ backup: given.backup, bootstrap: given.bootstrap, recovery: given.recovery }),
-  }
+interface Defaults {
+  /** This value replaces an absent one. */
+  readonly value?: unknown
+  readonly fields?: Readonly<Record<string, Defaults>>
+  /** These defaults apply to each element of a list or map. */
+  readonly each?: Defaults
 }
 
-function tlsOf({ client, peer }: TlsSpec): TlsSpec {
-  return {
-    ...(client === undefined ? {} : { client: { ...TLS_DEFAULTS.client, ...client } }),
-    ...(peer === undefined ? {} : { peer: { ...TLS_DEFAULTS.peer, ...peer } }),
+/** Fills in the absent fields. `spec` must conform to the schema, and is not changed. */
+export function withDefaults(spec: unknown): RaftClusterSpec {
+  return filled(spec ?? {}, SPEC_DEFAULTS) as RaftClusterSpec
+}
+
+function filled(given: unknown, { value, fields, each }: Defaults): unknown {
+  const own = given ?? value
+  if (typeof own !== 'object' || own === null) return own
+  if (Array.isArray(own)) return own.map((element) => filled(element, each ?? {}))
+  const result: Record<string, unknown> = { ...own }
+  for (const name of Object.keys(fields ?? own)) {
+    const field = filled(result[name], fields?.[name] ?? each ?? {})
+    if (field !== undefined) result[name] = field
   }
+  return result
 }

@@ -4,7 +4,8 @@
 
 import { withDefaults } from './defaults.ts'
 import type { KubeObject } from './kube-object.ts'
-import type { RaftCluster, RaftClusterStatus } from './raft-cluster.ts'
+import type { RaftCluster } from './raft-cluster.ts'
+import type { RaftClusterStatus } from './crd-types.gen.ts'
 
 /**
  * Returns the object with all defaults, or undefined if it lacks a field that every stored object
@@ -14,7 +15,7 @@ export function readRaftCluster(object: KubeObject): RaftCluster | undefined {
   const { metadata } = object
   const { namespace, uid } = metadata
   const spec = withDefaults(object['spec'])
-  if (namespace === undefined || uid === undefined || spec.version === '') return undefined
+  if (namespace === undefined || uid === undefined || !spec.version) return undefined
   return {
     apiVersion: object.apiVersion,
     kind: object.kind,

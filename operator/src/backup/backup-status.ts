@@ -2,7 +2,8 @@
 
 import type { BackupTaken } from '../../../lib/contracts/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
-import type { BackupPhase, RaftBackup, RaftBackupStatus } from '../api/backup.ts'
+import type { RaftBackup, BackupStatus } from '../api/backup.ts'
+import type { BackupPhase } from '../api/crd-types.gen.ts'
 import { isSameJson } from '../api/canonical.ts'
 import { bytesText } from '../api/quantity.ts'
 import type { JobFacts } from './job-facts.ts'
@@ -16,7 +17,7 @@ export interface BackupResult {
   readonly message: string
 }
 
-type Change = RaftBackupStatus & BackupResult & { readonly phase: BackupPhase }
+type Change = BackupStatus & BackupResult & { readonly phase: BackupPhase }
 
 /**
  * Returns the action that merges `change` into the status and emits `events`, or none if the status
@@ -124,7 +125,7 @@ function factsOf(taken: BackupTaken) {
   })
 }
 
-function timesOf({ status }: RaftBackup, endMs: number): RaftBackupStatus {
+function timesOf({ status }: RaftBackup, endMs: number): BackupStatus {
   const completionTime = timeText(endMs)
   if (status.startTime === undefined) return { completionTime }
   return { completionTime, duration: durationText(endMs - Date.parse(status.startTime)) }

@@ -4,12 +4,8 @@
 
 import { EXIT_REFUSED } from '../../../lib/contracts/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
-import {
-  BACKUP_LABEL,
-  type BackupLocation,
-  type BackupRunner,
-  type RaftBackup,
-} from '../api/backup.ts'
+import { BACKUP_LABEL, type BackupRunner, type RaftBackup } from '../api/backup.ts'
+import type { BackupLocation } from '../api/crd-types.gen.ts'
 import { conditionOf } from '../api/conditions.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { CLUSTER_LABEL } from '../api/labels.ts'

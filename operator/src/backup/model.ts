@@ -1,13 +1,8 @@
 // The types for what a reconcile of one cluster's backups observes and decides, and a few helpers
 // that all planners share.
 
-import type {
-  RaftBackup,
-  RaftBackupSchedule,
-  RaftBackupScheduleStatus,
-  RaftBackupStatus,
-} from '../api/backup.ts'
-import type { Condition } from '../api/conditions.ts'
+import type { RaftBackup, RaftBackupSchedule, BackupStatus } from '../api/backup.ts'
+import type { Condition, RaftBackupScheduleStatus } from '../api/crd-types.gen.ts'
 import type { LingeringPod } from '../api/job-pod.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
@@ -65,7 +60,7 @@ export interface BackupEvent {
  * observes its effect.
  */
 export type Action = (
-  | { readonly type: 'writeBackup'; readonly of: RaftBackup; readonly status: RaftBackupStatus }
+  | { readonly type: 'writeBackup'; readonly of: RaftBackup; readonly status: BackupStatus }
   | { readonly type: 'discardBackup'; readonly of: RaftBackup }
   | { readonly type: 'deleteBackup'; readonly of: RaftBackup }
   | { readonly type: 'createJob'; readonly of: RaftBackup; readonly object: KubeObject }

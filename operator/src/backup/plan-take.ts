@@ -4,13 +4,8 @@
 
 import { defined } from '../../../lib/defined.ts'
 import { locationOf } from '../api/archive.ts'
-import {
-  type BackupLocation,
-  isDiscarded,
-  newestFirst,
-  type RaftBackup,
-  urlIn,
-} from '../api/backup.ts'
+import { isDiscarded, newestFirst, type RaftBackup, urlIn } from '../api/backup.ts'
+import type { BackupLocation } from '../api/crd-types.gen.ts'
 import { conditionOf } from '../api/conditions.ts'
 import { DATA_VOLUME, ordinalOf } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'

@@ -1,15 +1,8 @@
 // Decides which of a schedule's backups have expired. Age counts from the newest usable backup, not
 // from now, so nothing ages while backups are failing.
 
-import {
-  isDiscarded,
-  isGood,
-  newestFirst,
-  type RaftBackup,
-  type Retention,
-  takenMs,
-  urlIn,
-} from '../api/backup.ts'
+import { isDiscarded, isGood, newestFirst, type RaftBackup, takenMs, urlIn } from '../api/backup.ts'
+import type { Retention } from '../api/crd-types.gen.ts'
 
 /** This many failed backups are enough to diagnose the problem. */
 const FAILED_KEPT = 3

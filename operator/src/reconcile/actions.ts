@@ -9,7 +9,7 @@ import { CLIENTS_TITLE, type ClientUser, type RotationPhase } from '../api/clien
 import type { EventReason } from '../api/event-reasons.ts'
 import type { Gate } from '../api/gates.ts'
 import type { KubeObject, ResourceType } from '../api/kube-object.ts'
-import type { RaftClusterStatus } from '../api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../api/crd-types.gen.ts'
 import type { Observed } from './observed.ts'
 
 export type Action =

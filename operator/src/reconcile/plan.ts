@@ -3,7 +3,7 @@
 // reconcile skips all later ones.
 
 import { conditionOf } from '../api/conditions.ts'
-import type { RaftClusterStatus } from '../api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../api/crd-types.gen.ts'
 import type { Action, Next, Plan, StepResult } from './actions.ts'
 import type { Observed } from './observed.ts'
 import {

@@ -2,7 +2,7 @@
 
 import type { Gate } from '../api/gates.ts'
 import type { ObjectKey } from '../api/kube-object.ts'
-import type { RaftClusterStatus } from '../api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../api/crd-types.gen.ts'
 
 export interface ReconcileObserver {
   /** The cluster has a leader. `isChange` is true if the leader or its term has changed. */

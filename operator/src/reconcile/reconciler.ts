@@ -11,7 +11,8 @@ import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { MANAGED_BY_LABEL, STATUS_FIELD_MANAGER } from '../api/labels.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
 import { manualLinkFor } from '../api/manual-links.ts'
-import type { RaftCluster, RaftClusterStatus } from '../api/raft-cluster.ts'
+import type { RaftCluster } from '../api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../api/crd-types.gen.ts'
 import {
   CERTIFICATES,
   DEPLOYMENTS,

@@ -4,7 +4,8 @@
 
 import type { Clock } from '../../../lib/clock.ts'
 import { isSameJson } from '../api/canonical.ts'
-import type { RaftCluster, RaftClusterStatus } from '../api/raft-cluster.ts'
+import type { RaftCluster } from '../api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../api/crd-types.gen.ts'
 
 /** Each renewal costs one request per RaftCluster. */
 const RENEWAL_MS = 60_000

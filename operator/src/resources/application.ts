@@ -7,7 +7,8 @@ import {
   READINESS_CHECK_VARIABLE,
 } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
-import { type ApplicationSpec, programOfVoters } from '../api/application.ts'
+import { programOfVoters } from '../api/application.ts'
+import type { ApplicationSpec, RaftClusterSpec } from '../api/crd-types.gen.ts'
 import { canonicalJson, fingerprint } from '../api/canonical.ts'
 import { clientSelectorLabels } from '../api/clients.ts'
 import {
@@ -17,7 +18,6 @@ import {
   VERSION_ANNOTATION,
 } from '../api/labels.ts'
 import { applicationServiceName } from '../api/names.ts'
-import type { RaftClusterSpec } from '../api/raft-cluster.ts'
 import {
   type Builder,
   childMeta,

@@ -8,9 +8,9 @@ import {
   ARCHIVER_PORT,
   archiveFolder,
   archiverName,
-  type BackupSpec,
   locationOf,
 } from '../api/archive.ts'
+import type { BackupSpec } from '../api/crd-types.gen.ts'
 import { fingerprint } from '../api/canonical.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { TEMPLATE_ANNOTATION } from '../api/labels.ts'

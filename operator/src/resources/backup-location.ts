@@ -1,8 +1,8 @@
 // Builds the arguments and mounts with which a `raftbase backup …` container reaches a file at a
 // location.
 
-import type { KeySecretRef } from '../api/archive.ts'
-import { type BackupLocation, pathIn, type S3Location } from '../api/backup.ts'
+import type { BackupLocation, KeySecretRef, S3Location } from '../api/crd-types.gen.ts'
+import { pathIn } from '../api/backup.ts'
 import { fingerprint } from '../api/canonical.ts'
 
 type Json = Readonly<Record<string, unknown>>

@@ -4,7 +4,7 @@
 import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import { CLIENT_VARIABLE, type ClientSettings } from '../../../lib/contracts/client-pod.ts'
 import { defined } from '../../../lib/defined.ts'
-import type { ApplicationSpec } from '../api/application.ts'
+import type { ApplicationSpec } from '../api/crd-types.gen.ts'
 import { fingerprint } from '../api/canonical.ts'
 import { leafName } from '../api/certificates.ts'
 import {

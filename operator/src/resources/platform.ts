@@ -3,7 +3,8 @@
 
 import { defined } from '../../../lib/defined.ts'
 import { serviceAccountName } from '../api/names.ts'
-import type { AddedContainer, ContainerSecurity, Platform, PodAdditions } from '../api/platform.ts'
+import type { Platform } from '../api/platform.ts'
+import type { AddedContainer, ContainerSecurity, PodAdditions } from '../api/crd-types.gen.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 
 type Json = Readonly<Record<string, unknown>>

@@ -3,8 +3,7 @@
 // none of them can ever repeat it.
 
 import { defined } from '../../../lib/defined.ts'
-import type { PointInTimeSpec } from '../api/archive.ts'
-import type { BackupLocation } from '../api/backup.ts'
+import type { BackupLocation, PointInTimeSpec } from '../api/crd-types.gen.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { ownerReference, RESTORE_JOB_LABEL, RESTORED_ANNOTATION } from '../api/labels.ts'
 import {

@@ -1,7 +1,6 @@
 // One RaftCluster of a scenario, seen as its user sees it: only through kubectl.
 
-import type { ApplicationStatus } from '../../../operator/src/api/application.ts'
-import type { ArchiveStatus } from '../../../operator/src/api/archive.ts'
+import type { ApplicationStatus, ArchiveStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import { apply, getObject, kubectl, listObjects } from './kubectl.ts'
 import { VERSION } from '../../../member/src/version.ts'
 import { waitFor } from './wait.ts'

@@ -4,7 +4,6 @@
 
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { parse } from 'yaml'
 import type { RaftBackup, RaftBackupSchedule } from '../../../operator/src/api/backup.ts'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
 import { ApiServer, apiServerMinorVersion, hasApiServer } from '../../support/api-server.ts'
@@ -278,29 +277,4 @@ describe.runIf(CAN_RUN)('on a real API server', { timeout: TEST_MS }, () => {
     expect(operator.log.filter(({ reason }) => reason === 'BackupWriteFailed')).toEqual([])
     expect(operator.log.filter(({ level }) => level === 'error' || level === 'fatal')).toEqual([])
   })
-})
-
-interface Schema {
-  readonly properties: Readonly<Record<string, Schema>>
-}
-
-function specOf(plural: string): Schema['properties'] {
-  const definition = parse(readFileSync(`${ROOT}crds/${plural}.yaml`, 'utf8')) as {
-    spec: { versions: { schema: { openAPIV3Schema: Schema } }[] }
-  }
-  return definition.spec.versions[0]!.schema.openAPIV3Schema.properties['spec']!.properties
-}
-
-test('a schedule has every field of a backup, and docs/backups.md every field of a schedule', () => {
-  const fields = specOf('raftbackupschedules')
-  expect(fields).toMatchObject(specOf('raftbackups'))
-  const { s3: bucket, pvc } = fields['location']!.properties
-  const names = [
-    fields,
-    bucket!.properties,
-    pvc!.properties,
-    fields['retention']!.properties,
-  ].flatMap(Object.keys)
-  const text = readFileSync(`${ROOT}docs/backups.md`, 'utf8')
-  expect(names.filter((name) => !new RegExp(`[\`.]${name}[\`.]`).test(text))).toEqual([])
 })

@@ -9,7 +9,7 @@ import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { Registry } from '../../../lib/telemetry/metrics.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { ClusterCounts } from '../../../operator/src/cluster-counts.ts'
-import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import type {
   AuthResponse,
   AuthRequest,

@@ -1,7 +1,7 @@
 // Checks what people read, at every step of the seeded tests: no message lacks a value, and none
 // keeps naming an object that does not exist.
 
-import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import type { Scene } from './scene.ts'
 import { BACKUPS, CLAIMS, JOBS, targetOf } from './sim-data.ts'
 

@@ -3,7 +3,7 @@
 // a restart.
 
 import { expect } from 'vitest'
-import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import type { StoredObject } from '../../support/fake-api-store.ts'
 import { KEY, STATEFUL_SET } from './scene.ts'
 import {

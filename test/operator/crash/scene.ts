@@ -1,7 +1,7 @@
 // The view of the simulation that the invariants check, and the locations of its objects.
 
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
-import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import type { FakeApiStore, StoredObject, Target } from '../../support/fake-api-store.ts'
 import type { SimAuth } from './sim-auth.ts'
 import type { SimCertificates } from './sim-certificates.ts'

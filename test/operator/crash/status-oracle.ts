@@ -3,8 +3,12 @@
 // asks whether a fact has held at some moment since the horizon, which the simulation computes.
 
 import { readFileSync } from 'node:fs'
-import type { Condition, ConditionType } from '../../../operator/src/api/conditions.ts'
-import type { Phase, RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { ConditionType } from '../../../operator/src/api/conditions.ts'
+import type {
+  Condition,
+  Phase,
+  RaftClusterStatus,
+} from '../../../operator/src/api/crd-types.gen.ts'
 import type { Fact, Truth } from './truth.ts'
 
 /** The operator reads Secrets this often. */

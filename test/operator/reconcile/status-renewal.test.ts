@@ -1,7 +1,8 @@
 // A status is written when it changes, and otherwise once a minute.
 
 import { describe, expect, test } from 'vitest'
-import type { RaftCluster, RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import {
   statusToWrite,
   type WrittenStatus,

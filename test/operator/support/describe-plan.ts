@@ -1,7 +1,7 @@
 // Renders a plan as text that a person can review: its actions, events and whole status, one line
 // each.
 
-import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import { describeAction, type Plan } from '../../../operator/src/reconcile/actions.ts'
 
 export function describePlan({ actions, events, status, next }: Plan): string {

@@ -14,7 +14,8 @@ import {
   expectedRaftId,
   memberName,
 } from '../../../operator/src/api/names.ts'
-import type { RaftCluster, RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import { readRaftCluster } from '../../../operator/src/api/validate.ts'
 import type {
   ClaimFacts,

@@ -8,7 +8,7 @@ import { Registry } from '../../../lib/telemetry/metrics.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../../../operator/src/api/kube-object.ts'
 import { expectedClusterId, expectedRaftId } from '../../../operator/src/api/names.ts'
-import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import {
   CONFIG_MAPS,
   DISRUPTION_BUDGETS,

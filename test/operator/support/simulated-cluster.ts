@@ -6,7 +6,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { withDefaults } from '../../../operator/src/api/defaults.ts'
 import { PORTS } from '../../../operator/src/api/names.ts'
-import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import type {
   ChangeResponse,
   ChangeRequest,

@@ -5,7 +5,7 @@
 import { readdirSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import type { KubeObject } from '../../../operator/src/api/kube-object.ts'
-import type { RaftClusterStatus } from '../../../operator/src/api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../../operator/src/api/crd-types.gen.ts'
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import { VERSION } from '../../../operator/src/version.ts'
 import { adminClientOf } from '../../operator/support.ts'

@@ -437,6 +437,7 @@ export const PACKAGE_HOMES: readonly {
     homes: [
       'member/src/tools/etcd-command/config-file.ts',
       'operator/generate-alerts.ts',
+      'operator/generate-crds/schema.ts',
       'operator/plugin/output.ts',
       'operator/plugin/kube/kuberc.ts',
       'operator/src/kube/kubeconfig.ts',

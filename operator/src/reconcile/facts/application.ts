@@ -1,7 +1,7 @@
 // Assesses the user's program in each pod. Its health is kept apart from its member's, because a
 // member still votes while its program is not ready.
 
-import type { MachineStatus } from '../../api/application.ts'
+import type { MachineStatus } from '../../api/crd-types.gen.ts'
 import type { MemberReport, Observed, PodFacts } from '../observed.ts'
 import type { MemberView } from './members.ts'
 import type { MemberProblem } from './member-problem.ts'

@@ -1,7 +1,7 @@
 // Interprets the observations of an application's client pods. They follow the release that the
 // StatefulSet records, so one decision about a release, or about its rollback, covers both tiers.
 
-import type { Release } from '../../api/application.ts'
+import type { Release } from '../../api/crd-types.gen.ts'
 import { EVICTABLE_ANNOTATION, STOPPED_REPLICAS_ANNOTATION } from '../../api/clients.ts'
 import type { KubeObject, ObjectMeta } from '../../api/kube-object.ts'
 import { belongsTo, TEMPLATE_ANNOTATION } from '../../api/labels.ts'

@@ -2,7 +2,7 @@
 
 import { unreachable } from '../../../../lib/assert.ts'
 import { memberName } from '../../api/names.ts'
-import type { MemberRole } from '../../api/raft-cluster.ts'
+import type { MemberRole } from '../../api/crd-types.gen.ts'
 import type {
   ClaimFacts,
   MemberReport,

@@ -1,6 +1,6 @@
 // Reads the version and release for which the StatefulSet's template was written.
 
-import type { Release } from '../../api/application.ts'
+import type { Release } from '../../api/crd-types.gen.ts'
 import { fingerprint } from '../../api/canonical.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { APPLICATION_ANNOTATION, VERSION_ANNOTATION } from '../../api/labels.ts'

@@ -3,7 +3,7 @@
 import { defined } from '../../../../lib/defined.ts'
 import type { Gate } from '../../api/gates.ts'
 import { memberBaseUrl } from '../../api/member-url.ts'
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import type { Action, MembershipChange } from '../actions.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { Blocker } from './gate.ts'

@@ -1,7 +1,7 @@
 // The client pods' part of a rollout. Kubernetes replaces them, but only the first until the
 // operator has found that one sound (docs/decisions/operator.md#0087). They follow the voters.
 
-import type { ClientTrial } from '../../api/application.ts'
+import type { ClientTrial } from '../../api/crd-types.gen.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import { clientsName, PORTS } from '../../api/names.ts'
 import { applicationFailure } from '../facts/application.ts'

@@ -1,6 +1,6 @@
 // The progress deadline for one step of an operation.
 
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import type { Facts } from '../facts/facts.ts'
 
 /** True if the current step has exceeded `update.progressDeadlineSeconds`. */

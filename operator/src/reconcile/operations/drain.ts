@@ -4,7 +4,7 @@
 
 import { includes } from '../../api/differences.ts'
 import { SERVING_LABELS } from '../../api/labels.ts'
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import { SERVICES } from '../../api/resource-types.ts'
 import { CHILDREN, MEMBERSHIP, PEER_SERVICE } from '../../resources/children.ts'
 import { isHeld } from '../actions.ts'

@@ -3,7 +3,7 @@
 // `status.hibernatedReplicas` is set from the start of hibernation until the wake-up has ended.
 
 import { conditionOf } from '../../api/conditions.ts'
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import type { Facts } from '../facts/facts.ts'
 import { describeMembers } from '../facts/members.ts'
 import { type Advancing, DONE, waiting } from './advance.ts'

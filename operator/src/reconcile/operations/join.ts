@@ -4,7 +4,7 @@
 
 import { CAUGHT_UP_ENTRIES } from '../../../../lib/health.ts'
 import { claimName, memberName, memberUrl, PORTS } from '../../api/names.ts'
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import type { ClaimFacts, MemberReport, PodFacts } from '../observed.ts'
 import { acting, type Advance, requesting, waiting } from './advance.ts'
 import { isOverdue } from './deadline.ts'

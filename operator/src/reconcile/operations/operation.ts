@@ -7,7 +7,7 @@
 import { defined } from '../../../../lib/defined.ts'
 import { unreachable } from '../../../../lib/assert.ts'
 import type { Gate } from '../../api/gates.ts'
-import type { OperationStatus, ReplacementStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus, ReplacementStatus } from '../../api/crd-types.gen.ts'
 import { type Action, NOTHING, stop, type StepResult } from '../actions.ts'
 import { type Advance, requesting } from './advance.ts'
 import type { Facts } from '../facts/facts.ts'

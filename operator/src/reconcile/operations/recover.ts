@@ -6,7 +6,7 @@
 import { defined } from '../../../../lib/defined.ts'
 import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
 import { conditionOf } from '../../api/conditions.ts'
-import type { RecoverySpec, RecoveryStatus, SurvivorStatus } from '../../api/day-two.ts'
+import type { RecoverySpec, RecoveryStatus, SurvivorStatus } from '../../api/crd-types.gen.ts'
 import type { Facts } from '../facts/facts.ts'
 import { isFenced } from '../facts/fence.ts'
 import type { MemberView } from '../facts/members.ts'

@@ -1,11 +1,12 @@
 // Decides which release of the user's program the pod template uses.
 
 import { defined } from '../../../../lib/defined.ts'
-import { type FailedRollout, programOfVoters, type Release } from '../../api/application.ts'
+import { programOfVoters } from '../../api/application.ts'
+import type { FailedRollout, OperationStatus, Release } from '../../api/crd-types.gen.ts'
 import { fingerprint, isSameJson } from '../../api/canonical.ts'
 import { RESTARTED_AT_ANNOTATION } from '../../api/labels.ts'
 import { clientsName } from '../../api/names.ts'
-import type { OperationStatus, RaftCluster } from '../../api/raft-cluster.ts'
+import type { RaftCluster } from '../../api/raft-cluster.ts'
 import { buildClientTemplate } from '../../resources/clients.ts'
 import { buildPodTemplate } from '../../resources/pod-template.ts'
 import { IPV6_RENDERER } from '../../resources/render.ts'

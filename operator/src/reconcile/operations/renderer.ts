@@ -11,7 +11,8 @@ import {
   RESTAMP_ANNOTATION,
   TEMPLATE_ANNOTATION,
 } from '../../api/labels.ts'
-import type { RaftCluster, RaftClusterStatus } from '../../api/raft-cluster.ts'
+import type { RaftCluster } from '../../api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../api/crd-types.gen.ts'
 import { CONFIGURATION } from '../../resources/children.ts'
 import { CONFIG_FILE_RENDERER, stamped } from '../../resources/render.ts'
 import { buildStatefulSet, type StatefulSetContext } from '../../resources/stateful-set.ts'

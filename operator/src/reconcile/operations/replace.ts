@@ -4,7 +4,7 @@
 // only after its member has left the membership.
 
 import { REPLACE_ANNOTATION } from '../../api/labels.ts'
-import type { OperationStatus, ReplacementStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus, ReplacementStatus } from '../../api/crd-types.gen.ts'
 import { type Advance, type Advancing, requesting, denied, DONE, waiting } from './advance.ts'
 import { type Blocker, blocker, mayDisrupt } from './gate.ts'
 import { addLearner, joinOf } from './join.ts'

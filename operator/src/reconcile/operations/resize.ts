@@ -4,7 +4,7 @@
 // because its claim template is immutable, and members move to new volumes one at a time.
 
 import type { KubeObject } from '../../api/kube-object.ts'
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import { STATEFUL_SET } from '../../resources/children.ts'
 import type { RenderContext } from '../../resources/render.ts'
 import {

@@ -1,7 +1,7 @@
 // Determines the current pod template revision and the version that the template should use: the
 // spec's, or the previous one after a failed rollout.
 
-import type { FailedRollout, Release } from '../../api/application.ts'
+import type { FailedRollout, Release } from '../../api/crd-types.gen.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { PodFacts } from '../observed.ts'

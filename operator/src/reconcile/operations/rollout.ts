@@ -5,7 +5,7 @@
 
 import { conditionOf } from '../../api/conditions.ts'
 import { clientsName } from '../../api/names.ts'
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import type { PodFacts } from '../observed.ts'
 import { acting, type Advance, type Advancing, denied, DONE, waiting } from './advance.ts'
 import { awaitingClients, doClientsGoFirst, isClientRolloutNeeded } from './client-rollout.ts'

@@ -3,7 +3,7 @@
 // one at a time, the highest ordinal first. Progress is derived from the members and objects, so a
 // restarted operator resumes where the last one stopped.
 
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import {
   acting,
   type Advance,

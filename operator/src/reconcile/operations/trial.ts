@@ -1,6 +1,6 @@
 // Evaluates a new release of the user's program, from its first pod until it is proven.
 
-import type { Divergence } from '../../api/application.ts'
+import type { Divergence } from '../../api/crd-types.gen.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import { conditionOf } from '../../api/conditions.ts'
 import {

@@ -11,7 +11,7 @@ import type {
 import { isSameJson } from '../../api/canonical.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { APPLIED_ANNOTATION } from '../../api/labels.ts'
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import { desired, STATEFUL_SET } from '../../resources/children.ts'
 import { FIRST_EPOCHS, membershipDocument } from '../../resources/config-map.ts'
 import type { RenderContext } from '../../resources/render.ts'

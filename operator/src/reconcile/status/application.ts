@@ -1,7 +1,7 @@
 // Derives the status and events for the user's program.
 
 import { defined } from '../../../../lib/defined.ts'
-import type { ApplicationStatus } from '../../api/application.ts'
+import type { ApplicationStatus } from '../../api/crd-types.gen.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import type { FindingOf } from '../../api/conditions.ts'
 import type { PlannedEvent } from '../actions.ts'

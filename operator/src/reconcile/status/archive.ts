@@ -7,19 +7,13 @@ import type {
   ArchiveSpan,
 } from '../../../../lib/contracts/archive-report.ts'
 import { defined } from '../../../../lib/defined.ts'
-import {
-  ARCHIVE_LEVEL,
-  archiveFolder,
-  archiverName,
-  type ArchiveStatus,
-  type BackupSpec,
-  intervalSecondsOf,
-} from '../../api/archive.ts'
+import { ARCHIVE_LEVEL, archiveFolder, archiverName, intervalSecondsOf } from '../../api/archive.ts'
+import type { ArchiveStatus, BackupSpec, RaftClusterStatus } from '../../api/crd-types.gen.ts'
 import { urlIn } from '../../api/backup.ts'
 import { CONDITION_REASONS, conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { EVENT_REASONS } from '../../api/event-reasons.ts'
 import { belongsTo } from '../../api/labels.ts'
-import type { RaftCluster, RaftClusterStatus } from '../../api/raft-cluster.ts'
+import type { RaftCluster } from '../../api/raft-cluster.ts'
 import { archiveAccess, writesTo } from '../../resources/archiver.ts'
 import { describeAction, type PlannedEvent } from '../actions.ts'
 import { archiverChanges } from '../steps/archive.ts'

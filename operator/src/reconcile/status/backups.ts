@@ -1,6 +1,7 @@
 // Derives the backup condition and `status.lastBackup` of a RaftCluster.
 
-import { BACKUP_HEALTH_REASONS, type LastBackup } from '../../api/backup-health.ts'
+import { BACKUP_HEALTH_REASONS } from '../../api/backup-health.ts'
+import type { LastBackup } from '../../api/crd-types.gen.ts'
 import { conditionOf, type FindingOf } from '../../api/conditions.ts'
 import type { Model } from '../steps/model.ts'
 

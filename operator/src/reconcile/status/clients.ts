@@ -2,7 +2,7 @@
 // an autoscaler has just added change no condition, so that scaling never looks like a rollout.
 
 import { defined } from '../../../../lib/defined.ts'
-import type { ClientsStatus } from '../../api/application.ts'
+import type { ClientsStatus } from '../../api/crd-types.gen.ts'
 import { conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { clientsName } from '../../api/names.ts'
 import { crashLoopOf } from '../facts/application.ts'

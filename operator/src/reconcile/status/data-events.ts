@@ -3,7 +3,7 @@
 
 import { conditionOf } from '../../api/conditions.ts'
 import type { EventReason } from '../../api/event-reasons.ts'
-import type { RaftClusterStatus } from '../../api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../api/crd-types.gen.ts'
 import type { PlannedEvent } from '../actions.ts'
 import { storageText } from '../facts/volumes.ts'
 import type { Model } from '../steps/model.ts'

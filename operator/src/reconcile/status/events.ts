@@ -2,15 +2,10 @@
 // status.
 
 import { defined } from '../../../../lib/defined.ts'
-import {
-  type Condition,
-  conditionOf,
-  type ConditionType,
-  failingPodOf,
-} from '../../api/conditions.ts'
+import { conditionOf, type ConditionType, failingPodOf } from '../../api/conditions.ts'
+import type { Condition, OperationStatus, RaftClusterStatus } from '../../api/crd-types.gen.ts'
 import type { EventReason } from '../../api/event-reasons.ts'
 import { withoutManualLink } from '../../api/manual-links.ts'
-import type { OperationStatus, RaftClusterStatus } from '../../api/raft-cluster.ts'
 import type { PlannedEvent } from '../actions.ts'
 import { isDeletionHeld } from '../steps/deletion.ts'
 import { STARTING_REASONS } from '../facts/members.ts'

@@ -3,7 +3,7 @@
 
 import { type Health, healthOf } from '../../../../lib/health.ts'
 import { conditionOf, type Finding, type FindingOf } from '../../api/conditions.ts'
-import type { OperationStatus } from '../../api/raft-cluster.ts'
+import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import { authReady } from '../steps/auth.ts'
 import { BOOTSTRAP_DEADLINE_SECONDS } from '../steps/bootstrap.ts'
 import { withRotation } from '../steps/client-user.ts'

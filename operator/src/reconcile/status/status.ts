@@ -4,16 +4,17 @@
 
 import { CAUGHT_UP_ENTRIES } from '../../../../lib/health.ts'
 import { defined } from '../../../../lib/defined.ts'
-import { type Condition, type Finding, type ReasonOf, withHistory } from '../../api/conditions.ts'
-import { selectorText } from '../../api/labels.ts'
-import { clientServiceName, memberUrl, PORTS, serviceUrl } from '../../api/names.ts'
+import { type Finding, type ReasonOf, withHistory } from '../../api/conditions.ts'
 import type {
+  Condition,
   LeaderStatus,
   MemberStatus,
   OperationStatus,
   Phase,
   RaftClusterStatus,
-} from '../../api/raft-cluster.ts'
+} from '../../api/crd-types.gen.ts'
+import { selectorText } from '../../api/labels.ts'
+import { clientServiceName, memberUrl, PORTS, serviceUrl } from '../../api/names.ts'
 import { isOpenAgainstSpec } from '../steps/auth.ts'
 import { latchesOf } from '../steps/bootstrap.ts'
 import { configEpochOf } from '../operations/configuration.ts'

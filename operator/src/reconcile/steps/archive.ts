@@ -1,7 +1,8 @@
 // Creates, updates and deletes the archiver's Deployment. No other step waits for it.
 
 import { defined } from '../../../../lib/defined.ts'
-import { ARCHIVE_LEVEL, type BackupSpec } from '../../api/archive.ts'
+import { ARCHIVE_LEVEL } from '../../api/archive.ts'
+import type { BackupSpec } from '../../api/crd-types.gen.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { belongsTo } from '../../api/labels.ts'
 import { memberHost, PORTS } from '../../api/names.ts'

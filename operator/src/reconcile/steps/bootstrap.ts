@@ -4,7 +4,7 @@
 // bootstrapped again.
 
 import { defined } from '../../../../lib/defined.ts'
-import type { RaftClusterStatus } from '../../api/raft-cluster.ts'
+import type { RaftClusterStatus } from '../../api/crd-types.gen.ts'
 import { NOTHING, type StepResult, stop } from '../actions.ts'
 import type { Model } from './model.ts'
 

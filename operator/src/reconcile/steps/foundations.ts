@@ -16,7 +16,7 @@ import {
   STATEFUL_SET,
 } from '../../resources/children.ts'
 import { sharesAccountWithJobs } from '../../resources/platform.ts'
-import type { RaftClusterSpec } from '../../api/raft-cluster.ts'
+import type { RaftClusterSpec } from '../../api/crd-types.gen.ts'
 import { storageText } from '../facts/volumes.ts'
 import { act, type Action, isHeld, stop, type StepResult } from '../actions.ts'
 import type { AppliedFacts } from '../observed.ts'

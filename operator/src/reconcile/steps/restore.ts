@@ -5,7 +5,7 @@
 
 import { defined } from '../../../../lib/defined.ts'
 import { isGood } from '../../api/backup.ts'
-import type { RestoreSpec, RestoreStatus } from '../../api/day-two.ts'
+import type { RestoreSpec, RestoreStatus } from '../../api/crd-types.gen.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { APPLIED_ANNOTATION } from '../../api/labels.ts'
 import { bytesOf, bytesText } from '../../api/quantity.ts'

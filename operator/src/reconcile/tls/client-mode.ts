@@ -4,7 +4,7 @@
 
 import type { KubeObject } from '../../api/kube-object.ts'
 import { type FlaggedContainer, hasMemberFlag } from '../../api/member-flags.ts'
-import type { RaftClusterSpec } from '../../api/raft-cluster.ts'
+import type { RaftClusterSpec } from '../../api/crd-types.gen.ts'
 import { MEMBER_CONTAINER } from '../../resources/pod-template.ts'
 import type { Facts } from '../facts/facts.ts'
 

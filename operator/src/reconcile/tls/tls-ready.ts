@@ -11,7 +11,7 @@ import {
   type LeafUse,
 } from '../../api/certificates.ts'
 import type { Finding } from '../../api/conditions.ts'
-import type { CertificateStatus } from '../../api/raft-cluster.ts'
+import type { CertificateStatus } from '../../api/crd-types.gen.ts'
 import { providedRotation, providedProblem } from './provided-leaves.ts'
 import type { Model } from '../steps/model.ts'
 import { waitingFor } from './tls.ts'
