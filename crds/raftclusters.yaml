@@ -2036,6 +2036,29 @@ spec:
                   type: string
                   maxLength: 64
                   description: The reason why the cluster needs attention, if it does. The conditions give details.
+                failingPod:
+                  type: string
+                  maxLength: 253
+                  description: The first pod whose program fails, while MembersHealthy has the reason ApplicationFailing.
+                lowSpace:
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  description: >-
+                    The quotas and volumes that are full or nearly full, while Degraded has the reason NoSpace or
+                    StorageNearFull.
+                  items:
+                    # +typeName: LowSpace
+                    type: object
+                    required: [member, resource]
+                    properties:
+                      member:
+                        type: string
+                        maxLength: 63
+                        description: The name of the member.
+                      resource:
+                        type: string
+                        enum: [Quota, Volume]
+                        description: Whether the member's quota or its volume lacks space.
                 checkedAt:
                   type: string
                   format: date-time

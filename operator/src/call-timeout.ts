@@ -1,5 +1,4 @@
-// Timeouts and pauses built on Timers and AbortSignals. Every request and wait of the operator
-// ends through one of them.
+// Limits the time of a request with Timers and an AbortSignal.
 
 import type { Timers } from '../../lib/clock.ts'
 
@@ -45,18 +44,4 @@ export class CallTimeout {
     this.#cancelTimer()
     this.#parent?.removeEventListener('abort', this.#onParentAbort)
   }
-}
-
-/** Resolves after `delayMs`, or as soon as `signal` is aborted. It never rejects. */
-export function pause(timers: Timers, delayMs: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve()
-  return new Promise((resolve) => {
-    const finish = () => {
-      timer.cancel()
-      signal.removeEventListener('abort', finish)
-      resolve()
-    }
-    const timer = timers.after(delayMs, finish)
-    signal.addEventListener('abort', finish, { once: true })
-  })
 }

@@ -2,7 +2,7 @@
 // Caches start first, then the leader election, then the workers. The workers stop before the Lease
 // is released.
 
-import { systemClock, systemTimers } from '../../lib/clock.ts'
+import { pause, systemClock, systemTimers } from '../../lib/clock.ts'
 import { Lifecycle, type Running } from '../../lib/process/lifecycle.ts'
 import type { Logger } from '../../lib/telemetry/logger.ts'
 import { Registry } from '../../lib/telemetry/metrics.ts'
@@ -19,7 +19,6 @@ import type { CacheSet } from './controller/cache.ts'
 import { Controller } from './controller/controller.ts'
 import { LeaderElection } from './controller/leader-election.ts'
 import type { Reconciler } from './controller/reconciler.ts'
-import { pause } from './call-timeout.ts'
 import { HealthServer } from './health-server.ts'
 import { KubeClient } from './kube/client.ts'
 import { type ClusterAccess, openAccess, openKubeconfigAccess } from './kube/cluster-access.ts'

@@ -2,11 +2,10 @@
 // never moves a running pod. The leading operator therefore deletes a standby pod once another node
 // can take it. This needs permission to read nodes.
 
-import type { Timers } from '../../lib/clock.ts'
+import { pause, type Timers } from '../../lib/clock.ts'
 import type { Logger } from '../../lib/telemetry/logger.ts'
 import type { KubeObject } from './api/kube-object.ts'
 import { NODES, PODS } from './api/resource-types.ts'
-import { pause } from './call-timeout.ts'
 import { isKubeError } from './kube/errors.ts'
 import type { KubeApi } from './kube/kube-api.ts'
 

@@ -9,6 +9,10 @@ import { SeededPrng } from '../../lib/prng.ts'
 import { type ApiResponse, ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import { eventually } from '../support/eventually.ts'
 import { acceptedSpec, type Schema } from './support/random-specs.ts'
+import { adminClientOf } from './support.ts'
+import type { KubeObject } from '../../operator/src/api/kube-object.ts'
+import { readRaftCluster } from '../../operator/src/api/validate.ts'
+import { writeStatus } from '../../operator/src/reconcile/write-status.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -91,6 +95,19 @@ function setStatus(name: string, status: Json): Promise<ApiResponse> {
   return server.request('PATCH', `${PATH}/${name}/status`, { body: { status }, contentType: MERGE })
 }
 
+const WARNING = {
+  phase: 'Degraded',
+  failingPod: 'demo-0',
+  lowSpace: [{ member: 'demo-0', resource: 'Quota' }],
+} as const
+
+/** Creates a copy of `object`, writes a status as the operator does, and returns the stored one. */
+async function writeWarning(object: Json, name: string): Promise<unknown> {
+  const { body } = await server.request('POST', PATH, { body: { ...object, metadata: { name } } })
+  const context = { api: adminClientOf(server), signal: new AbortController().signal }
+  return (await writeStatus(readRaftCluster(body as KubeObject)!, WARNING, context))['status']
+}
+
 async function openApi(): Promise<Json> {
   return (await server.request('GET', '/openapi/v3/apis/raftbase.io/v1alpha1')).body
 }
@@ -102,6 +119,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
   const mark = `[after ${earlier}]`
   let before: readonly Json[] = []
   let specs: readonly Json[] = []
+  let warnedEarlier: unknown
 
   /** Validates in a dry run, so that no invalid field is tolerated because it is already stored. */
   const isTaken = async (spec: Json): Promise<ApiResponse> =>
@@ -138,6 +156,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     }
     before = await Promise.all(names.map(get))
     specs = await randomSpecs()
+    warnedEarlier = await writeWarning(objects[0]!, 'earlier')
     const { resourceVersion } = (await server.request('GET', `${DEFINITIONS}/${NAME}`)).body[
       'metadata'
     ] as { resourceVersion: string }
@@ -203,6 +222,11 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
         const answer = await isTaken(spec)
         expect([answer.status, answer.body['message'], spec]).toEqual([201, undefined, spec])
       }
+    })
+
+    test('the operator stores the details of a warning only once the definition has them', async () => {
+      expect(warnedEarlier).toEqual({ phase: 'Degraded' })
+      expect(await writeWarning(objects[0]!, 'current')).toEqual(WARNING)
     })
 
     test('an older operator can still write its whole status', async () => {

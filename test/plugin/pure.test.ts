@@ -13,6 +13,8 @@ import { describeRecovery, planRecovery } from '../../operator/plugin/status/rec
 import { assessHealth } from '../../operator/plugin/status/health.ts'
 import { CONDITION_REASONS } from '../../operator/src/api/conditions.ts'
 import { readRaftCluster } from '../../operator/src/api/validate.ts'
+import { failingPodOf, isQuotaLow } from '../../operator/plugin/status/causes.ts'
+import type { Overview } from '../../operator/plugin/status/overview.ts'
 
 const NOW = '2026-03-01T10:00:00Z'
 const nowMs = Date.parse(NOW)
@@ -61,6 +63,44 @@ describe('flags', () => {
   test('a time needs its unit', () => {
     expect(flagsOf('logs', '--since 1h30m').durationMs('since')).toBe(5_400_000)
     expect(() => flagsOf('logs', '--since=10').durationMs('since')).toThrow('such as 30s')
+  })
+})
+
+describe('the next steps', () => {
+  const overviewOf = (conditions: string, status: object, seen: object = {}): Overview => ({
+    name: 'demo',
+    namespace: 'prod',
+    verdict: 'NeedsAttention',
+    summary: '',
+    findings: [],
+    notes: [],
+    members: [],
+    clients: [],
+    status: clusterWith(conditions, status).status,
+    ...seen,
+  })
+
+  test('include compaction only for a quota, also if the status does not list it', () => {
+    const full = 'Degraded=True/NoSpace'
+    const listed = (resource: string) => overviewOf(full, { lowSpace: [{ resource }] })
+    const reported = (quotaUsedBytes: number) =>
+      overviewOf(full, {}, { members: [{ answer: { quotaBytes: 100, quotaUsedBytes } }] })
+    expect([listed('Quota'), reported(95)].map(isQuotaLow)).toEqual([true, true])
+    expect([listed('Volume'), reported(5)].map(isQuotaLow)).toEqual([false, false])
+  })
+
+  test('name the failing pod, also if the status does not', () => {
+    const failing = 'MembersHealthy=False/ApplicationFailing'
+    const members = [{ name: 'voter', healthy: true, reason: 'MachineFailed' }]
+    const clients = [{ name: 'looping', isReady: true, restarts: 3 }]
+    const overviews = [
+      overviewOf(failing, { failingPod: 'named', members }),
+      overviewOf(failing, { members }, { clients }),
+      overviewOf(failing, {}, { clients: [...clients, { name: 'unready', isReady: false }] }),
+      overviewOf(failing, {}, { clients }),
+      overviewOf('MembersHealthy=False/MemberDown', { members }),
+    ]
+    expect(overviews.map(failingPodOf)).toEqual(['named', 'voter', 'unready', 'looping', undefined])
   })
 })
 

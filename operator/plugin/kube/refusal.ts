@@ -4,6 +4,7 @@ import type { IncomingMessage } from 'node:http'
 import { isKubeError } from '../../src/kube/errors.ts'
 import { Failure, messageOf } from '../failure.ts'
 import { objectIn, readAll } from './streams.ts'
+import { refusalKindOf } from '../../src/kube/server-message.ts'
 
 const TEXT_LENGTH_MAX = 2000
 
@@ -14,22 +15,22 @@ export async function refusalOf(response: IncomingMessage, path: string): Promis
   const message = (
     typeof serverMessage === 'string' ? serverMessage : text || `status ${code}`
   ).slice(0, TEXT_LENGTH_MAX)
+  const refusal = refusalKindOf(message)
   if (code === 401) {
     return new Failure('refused', 'the API server does not accept your login: log in again')
   }
   // Admission policies and quotas also respond with 403, and no permission helps against them.
-  if (code === 403 && /cannot \w+ (resource|path)/.test(message)) {
+  if (code === 403 && refusal === 'permissionMissing') {
     return new Failure('forbidden', message)
   }
   if (code === 404) {
     const kind = /^\/apis\/raftbase\.io\/\w+\/namespaces\/[^/]+\/(\w+)/.exec(path)?.[1]
-    if (kind === undefined || message.endsWith('" not found'))
-      return new Failure('notFound', message)
+    if (kind === undefined || refusal === 'objectMissing') return new Failure('notFound', message)
     const remedy = 'install or upgrade the operator with its CRDs, or choose another --context'
     return new Failure('notFound', `this Kubernetes cluster knows no ${kind}: ${remedy}`)
   }
   if (code === 409) return new Failure('conflict', message)
-  if (message.includes('unknown field')) {
+  if (refusal === 'unknownField') {
     return new Failure('refused', `${message}: upgrade the operator with its CRDs`)
   }
   if (code < 500) return new Failure('refused', message)

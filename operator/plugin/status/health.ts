@@ -5,7 +5,7 @@ import { faultToleranceOf } from '../../../lib/health.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
 import type { Condition } from '../../src/api/crd-types.gen.ts'
-import { withoutManualLink } from '../../src/api/manual-links.ts'
+import { manualLinkIn, withoutManualLink } from '../../src/api/manual-links.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
 import type { Advice } from '../command.ts'
 import { counted, spanOf } from '../output.ts'
@@ -185,7 +185,7 @@ function isProblem({ type, status, reason }: Condition, problem: string | undefi
 
 function findingOf({ reason, message }: Condition, { advice, cluster }: Seen): Finding {
   const known = Object.hasOwn(advice, reason) ? advice[reason] : undefined
-  const link = /\(see (\S+)\)$/.exec(message)?.[1]
+  const link = manualLinkIn(message)
   const { name, namespace } = cluster.metadata
   const filled = (text: string) =>
     text.replaceAll('NAMESPACE', namespace).replaceAll(/\bNAME\b/g, name)

@@ -1,7 +1,7 @@
 // Renders the output of `status`: the overall health, what to do, the facts, and the members.
 
 import type { ArchiveStatus } from '../../src/api/crd-types.gen.ts'
-import { conditionOf, failingPodOf } from '../../src/api/conditions.ts'
+import { conditionOf } from '../../src/api/conditions.ts'
 import { withoutManualLink } from '../../src/api/manual-links.ts'
 import { clientsName } from '../../src/api/names.ts'
 import { bytesText } from '../../src/api/quantity.ts'
@@ -11,6 +11,7 @@ import { counted, type Output, plainText, type Style, spanOf, tableOf, wrap } fr
 import type { MemberOverview, Overview } from './overview.ts'
 import { survivorTable } from './recovery.ts'
 import type { Finding, OverallHealth } from './health.ts'
+import { failingPodOf, isQuotaLow } from './causes.ts'
 
 const HEADLINES: Readonly<Record<OverallHealth, readonly [string, Style]>> = {
   Well: ['is healthy', 'green'],
@@ -84,10 +85,8 @@ function findingBlocks(
   return [...whole, others.length === 0 ? [] : ['Also (--verbose says what to do):', ...others]]
 }
 
-function nextSteps(
-  { name, verdict, members, status }: Overview,
-  { where }: ScreenOptions,
-): string[] {
+function nextSteps(overview: Overview, { where }: ScreenOptions): string[] {
+  const { name, verdict, members, status } = overview
   const steps: string[] = []
   if (verdict === 'Hibernated') {
     steps.push(
@@ -104,12 +103,12 @@ function nextSteps(
       steps.push(`kubectl raftbase logs ${name} ${where} --previous --member ${unhealthy.name}`)
     if (unhealthy !== undefined)
       steps.push(`kubectl raftbase logs ${name} ${where} --level warn --since 1h`)
-    const failing = failingPodOf(conditionOf(status.conditions, 'MembersHealthy'))
+    const failing = failingPodOf(overview)
     if (failing !== undefined) {
       steps.push(`kubectl describe pod ${failing} ${where}`)
       steps.push(`kubectl logs ${failing} ${where} -c member   # add --previous after a crash`)
     }
-    if (conditionOf(status.conditions, 'Degraded')?.message.includes('space quota'))
+    if (isQuotaLow(overview))
       steps.push(`kubectl raftbase compact ${name} ${where}   # drops the history`)
     if (status.survivors?.length)
       steps.push(`kubectl raftbase recover ${name} ${where}   # only shows`)

@@ -221,6 +221,8 @@ export type Finding = {
     readonly status: Condition['status']
     readonly reason: ReasonOf<Type>
     readonly message: string
+    /** This becomes `status.failingPod`. */
+    readonly failingPod?: string | undefined
   }
 }[ConditionType]
 
@@ -273,10 +275,4 @@ export function conditionOf(
   type: ConditionType,
 ): Condition | undefined {
   return conditions?.find((condition) => condition.type === type)
-}
-
-/** Returns the pod whose program fails. The message of that reason begins with its name. */
-export function failingPodOf(condition: Condition | undefined): string | undefined {
-  if (condition?.reason !== 'ApplicationFailing') return undefined
-  return /^[a-z0-9-]+(?=:)/.exec(condition.message)?.[0]
 }

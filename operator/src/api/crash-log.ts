@@ -9,6 +9,11 @@ export function isHeapFull(log: string): boolean {
   return NATIVE_FRAME.test(log) && HEAP_FULL.test(log)
 }
 
+/** A program reports this code as JSON, or in the line of an uncaught error. */
+export function isDivergence(log: string): boolean {
+  return causeIn(log).includes('MACHINE_DIVERGED')
+}
+
 /** Returns the last line, unless that belongs to a stack trace. */
 export function causeIn(log: string): string {
   if (isHeapFull(log)) return 'its JavaScript heap was full, so raise its memory limit'

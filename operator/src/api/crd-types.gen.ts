@@ -936,6 +936,13 @@ export type RaftClusterSpec = {
 
 export type Phase = 'Pending' | 'Bootstrapping' | 'Restoring' | 'Healthy' | 'Scaling' | 'Updating' | 'Healing' | 'Degraded' | 'NoQuorum' | 'Recovering' | 'Hibernated' | 'Paused' | 'Deleting' | 'Failed'
 
+export type LowSpace = {
+  /** The name of the member. */
+  readonly member: string
+  /** Whether the member's quota or its volume lacks space. */
+  readonly resource: 'Quota' | 'Volume'
+}
+
 export type Release = Pick<RaftClusterSpec, 'version' | 'application'>
 
 export type FailedRollout = {
@@ -1235,6 +1242,10 @@ export type RaftClusterStatus = {
   readonly phase?: Phase
   /** The reason why the cluster needs attention, if it does. The conditions give details. */
   readonly problem?: string
+  /** The first pod whose program fails, while MembersHealthy has the reason ApplicationFailing. */
+  readonly failingPod?: string
+  /** The quotas and volumes that are full or nearly full, while Degraded has the reason NoSpace or StorageNearFull. */
+  readonly lowSpace?: ReadonlyArray<LowSpace>
   /** When the operator last confirmed this status. It does so every minute, even if nothing has changed. After more than two minutes, the status may be stale, so check the operator's pods. */
   readonly checkedAt?: string
   /** Ready voters out of the desired number, such as 3/3. */

@@ -6,7 +6,12 @@ export function manualLinkFor(reason: string, docsUrl: string): string {
   return `${docsUrl}/operator.md#${reason.toLowerCase()}`
 }
 
-const MANUAL_LINK = / \(see \S+\/operator\.md#[a-z]+\)$/
+const MANUAL_LINK = / \(see (\S+\/operator\.md#[a-z]+)\)$/
+
+/** Returns the URL that {@link withManualLink} has appended, if any. */
+export function manualLinkIn(message: string): string | undefined {
+  return MANUAL_LINK.exec(message)?.[1]
+}
 
 /** Returns `message` without its link, because events append their own. */
 export function withoutManualLink(message: string): string {

@@ -4,12 +4,12 @@
 // changes that the watches missed.
 
 import { invariant } from '../../../lib/assert.ts'
-import type { Clock, Timers } from '../../../lib/clock.ts'
+import { type Clock, pause, type Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import type { KubeObject, ResourceType } from '../api/kube-object.ts'
 import { NAMESPACES } from '../api/resource-types.ts'
-import { CallTimeout, pause } from '../call-timeout.ts'
+import { CallTimeout } from '../call-timeout.ts'
 import { isKubeError, KubeError } from '../kube/errors.ts'
 import type { KubeApi, WatchEvent } from '../kube/kube-api.ts'
 import { DecorrelatedBackoff } from './backoff.ts'

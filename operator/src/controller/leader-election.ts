@@ -5,11 +5,11 @@
 // duration, which keeps two processes from acting at once, despite any pause, delay or partition.
 
 import { invariant } from '../../../lib/assert.ts'
-import type { Clock, Timers } from '../../../lib/clock.ts'
+import { type Clock, pause, type Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { LEASES } from '../api/resource-types.ts'
-import { CallTimeout, pause } from '../call-timeout.ts'
+import { CallTimeout } from '../call-timeout.ts'
 import { isKubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import { microTime } from '../kube/micro-time.ts'

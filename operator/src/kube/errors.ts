@@ -1,5 +1,8 @@
 // Classifies failed API requests into a few codes on which callers branch. The HTTP status and the
-// reason in the Status object decide the code. Message texts never do.
+// reason in the Status object decide the code. Message texts never do, and server-message.ts
+// translates the details that only they hold.
+
+import { fieldPathsIn, type RefusalKind, refusalKindOf } from './server-message.ts'
 
 const KUBE_ERROR_CODES = [
   /**
@@ -68,6 +71,9 @@ export class KubeError extends Error {
   readonly status: number | undefined
   readonly reason: string | undefined
   readonly causes: readonly StatusCause[]
+  readonly refusal: RefusalKind | undefined
+  /** The API server has objected to the fields with these paths. */
+  readonly fieldPaths: readonly string[]
   readonly retryAfterMs: number | undefined
   readonly details: Readonly<Record<string, unknown>>
 
@@ -82,6 +88,8 @@ export class KubeError extends Error {
     this.causes = options.causes ?? []
     this.retryAfterMs = options.retryAfterMs
     const { serverMessage, details } = options
+    this.refusal = refusalKindOf(serverMessage ?? '')
+    this.fieldPaths = fieldPathsIn(serverMessage ?? '')
     this.details = {
       ...details,
       ...(options.status === undefined ? {} : { status: options.status }),

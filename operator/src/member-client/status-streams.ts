@@ -2,7 +2,7 @@
 // every event. A failover is thus seen when it happens, not at the next poll. The event's contents
 // are ignored, because the reconcile queries the members itself.
 
-import type { Timers } from '../../../lib/clock.ts'
+import { pause, type Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import { eventsOf } from '../../../member/src/client/rest-client/events.ts'
@@ -10,7 +10,6 @@ import { download } from '../../../member/src/client/rest-client/request.ts'
 import type { ObjectKey } from '../api/kube-object.ts'
 import { DecorrelatedBackoff } from '../controller/backoff.ts'
 import type { Enqueue } from '../controller/reconciler.ts'
-import { pause } from '../call-timeout.ts'
 import { RESPONSE_BYTES_MAX, connectionTo } from './connections.ts'
 import type { FollowedMember, MemberStreams } from './member-client.ts'
 import type { MemberTrust } from './trust.ts'

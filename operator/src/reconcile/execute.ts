@@ -22,7 +22,7 @@ import {
   STATEFUL_SETS,
   VOLUME_CLAIMS,
 } from '../api/resource-types.ts'
-import { isKubeError, KubeError, serverMessageOf } from '../kube/errors.ts'
+import { isKubeError, KubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type { Action, PlannedEvent } from './actions.ts'
 import type { AppliedObjects } from './applied.ts'
@@ -159,8 +159,7 @@ async function growClaim(
       spec: { resources: { requests: { storage: action.size } } },
     })
   } catch (error) {
-    if (!isKubeError(error, 'forbidden') || !/must support resize/.test(serverMessageOf(error)))
-      throw error
+    if (!isKubeError(error, 'forbidden') || error.refusal !== 'notExpandable') throw error
     const annotations = { [NOT_EXPANDABLE_ANNOTATION]: 'true' }
     await patchNamed(context, VOLUME_CLAIMS, action, { metadata: { annotations } })
   }

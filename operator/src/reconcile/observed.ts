@@ -133,6 +133,8 @@ export interface PodFacts {
   readonly applicationImage?: string
   /** How an application's previous container ended. */
   readonly lastExit?: string
+  /** That container ended because one of its state machines diverged. */
+  readonly hasDiverged?: boolean
   readonly lastExitAt?: string
   readonly lastStartAt?: string
   /** The pod has cluster-autoscaler's annotation for local volumes. */

@@ -5,7 +5,7 @@ import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { TerminationMessage } from '../../../lib/process/termination-message.ts'
 import { EVICTABLE_ANNOTATION } from '../api/clients.ts'
-import { causeIn } from '../api/crash-log.ts'
+import { causeIn, isDivergence } from '../api/crash-log.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
   CERTIFICATES_NOTIFIED_ANNOTATION,
@@ -155,6 +155,7 @@ function applicationFacts(
     applicationVersion,
     applicationImage: spec?.image,
     lastExit: exitText(last),
+    hasDiverged: isDivergence(last?.message ?? '') || undefined,
     lastExitAt: last?.finishedAt,
     lastStartAt: last?.startedAt,
   })

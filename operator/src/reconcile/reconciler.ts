@@ -7,8 +7,8 @@ import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { conditionOf } from '../api/conditions.ts'
 import { CLIENTS_TITLE } from '../api/clients.ts'
-import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
-import { MANAGED_BY_LABEL, STATUS_FIELD_MANAGER } from '../api/labels.ts'
+import type { ObjectKey, ResourceType } from '../api/kube-object.ts'
+import { MANAGED_BY_LABEL } from '../api/labels.ts'
 import { memberBaseUrl } from '../api/member-url.ts'
 import { manualLinkFor } from '../api/manual-links.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
@@ -60,6 +60,7 @@ import { describeRefusal } from './refusals.ts'
 import { MemberStatusCache } from './member-status-cache.ts'
 import { authEvents } from './steps/auth.ts'
 import { statusToWrite, type WrittenStatus } from './status-renewal.ts'
+import { writeStatus } from './write-status.ts'
 
 /** The delay after a write conflict. The watch delivers the newer object within this time. */
 const CONFLICT_WAIT_MS = 250
@@ -161,8 +162,10 @@ export class ClusterReconciler implements Reconciler {
     }
     const memory = this.#memoryOf(key, found)
     const cluster = newest(found, memory)
-    const rejection = rejectionFor(memory, cluster, this.#options.clock.monotonicMs())
-    const electingSeconds = secondsSince(memory.electingSinceMs, this.#options.clock)
+    const nowMs = this.#options.clock.monotonicMs()
+    const rejection = rejectionFor(memory, cluster, nowMs)
+    const electingSeconds =
+      memory.electingSinceMs === undefined ? undefined : (nowMs - memory.electingSinceMs) / 1000
     const state = { signal, rejection, refusal: memory.refusal, electingSeconds }
     try {
       const applied = this.#applied.of(cluster.metadata.uid)
@@ -387,25 +390,11 @@ export class ClusterReconciler implements Reconciler {
     memory: ClusterMemory,
     signal: AbortSignal,
   ): Promise<RaftCluster> {
-    const { clock } = this.#options
+    const { api, clock } = this.#options
     const next = statusToWrite(cluster, status, { lastStatus: memory.lastStatus, clock })
     if (next === undefined) return cluster
-    const { name, namespace, uid, resourceVersion } = cluster.metadata
-    const object: KubeObject = {
-      apiVersion: cluster.apiVersion,
-      kind: cluster.kind,
-      metadata: {
-        name,
-        namespace,
-        uid,
-        ...defined({ resourceVersion }),
-      },
-      status: next,
-    }
-    const options = { fieldManager: STATUS_FIELD_MANAGER, force: true, signal }
-    const written = readRaftCluster(
-      await this.#options.api.applyStatus(RAFT_CLUSTERS, object, options),
-    )
+    const { name, namespace, resourceVersion } = cluster.metadata
+    const written = readRaftCluster(await writeStatus(cluster, next, { api, signal }))
     if (written === undefined) return cluster
     memory.written = { over: resourceVersion, cluster: written }
     memory.lastStatus = {
@@ -552,10 +541,6 @@ function isRefusal({ code, status }: KubeError): boolean {
 function newest(found: RaftCluster, { written }: ClusterMemory): RaftCluster {
   const isBehind = written !== undefined && found.metadata.resourceVersion === written.over
   return isBehind ? written.cluster : found
-}
-
-function secondsSince(atMs: number | undefined, clock: Clock): number | undefined {
-  return atMs === undefined ? undefined : (clock.monotonicMs() - atMs) / 1000
 }
 
 /** A new generation clears the rejection, so that the write is retried. */

@@ -43,32 +43,31 @@ export function describeRefusal(action: Action, error: KubeError): string {
     words.length > SERVER_MESSAGE_LENGTH_MAX
       ? `${words.slice(0, SERVER_MESSAGE_LENGTH_MAX)}…`
       : words
-  const hint = hintFor(action, error, words)
+  const hint = hintFor(action, error)
   return hint === undefined ? serverText : `${serverText}; ${hint}`
 }
 
-function hintFor(action: Action, error: KubeError, serverText: string): string | undefined {
-  if (/failed calling webhook/.test(serverText)) {
+function hintFor(action: Action, error: KubeError): string | undefined {
+  const { refusal, fieldPaths } = error
+  const concerns = (field: RegExp) => fieldPaths.some((path) => field.test(path))
+  if (refusal === 'webhookFailed') {
     return 'the webhook does not answer: have it repaired, or its configuration deleted'
   }
-  if (isKubeError(error, 'forbidden') && /cannot \w+ resource/.test(serverText)) {
+  if (isKubeError(error, 'forbidden') && refusal === 'permissionMissing') {
     return 'the operator lacks this permission: install its chart again, with the rbac values that the spec needs'
   }
-  if (/exceeded quota/.test(serverText)) {
+  if (refusal === 'quotaExceeded') {
     return 'raise the ResourceQuota of the namespace, or ask for less in spec.resources or spec.storage'
   }
-  if (/immutable when `immutable` is set/.test(serverText)) return immutableHint(action)
+  if (refusal === 'immutable') return immutableHint(action)
   if (action.type !== 'apply') return undefined
-  if (
-    /^metadata\.annotations|\bmetadata\.annotations/.test(serverText) &&
-    action.title === 'client Service'
-  ) {
+  if (concerns(/\bmetadata\.annotations/) && action.title === 'client Service') {
     return 'correct spec.services.client.annotations of the RaftCluster'
   }
-  if (/\bmetadata\.annotations/.test(serverText) && action.title === 'ServiceAccount') {
+  if (concerns(/\bmetadata\.annotations/) && action.title === 'ServiceAccount') {
     return 'correct spec.serviceAccount.annotations of the RaftCluster'
   }
-  const origin = ORIGINS.find(([field]) => field.test(serverText))?.[1]
+  const origin = ORIGINS.find(([field]) => concerns(field))?.[1]
   if (origin === 'spec.resources' && action.title === CLIENTS_TITLE) {
     return 'correct spec.application.clients.resources of the RaftCluster'
   }

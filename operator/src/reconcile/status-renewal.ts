@@ -28,7 +28,7 @@ export function statusToWrite(
   { lastStatus, clock }: { readonly lastStatus: WrittenStatus | undefined; readonly clock: Clock },
 ): RaftClusterStatus | undefined {
   const { checkedAt, ...before } = stored
-  // An API server with an older CRD drops unknown fields, so the stored status would never match.
+  // Under an older CRD the stored status lacks some fields, so it would never match.
   const isWritten =
     lastStatus !== undefined &&
     lastStatus.resourceVersion === metadata.resourceVersion &&

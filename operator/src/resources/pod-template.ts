@@ -118,7 +118,7 @@ export function imageOf({ cluster, options }: Pick<TemplateContext, 'cluster' | 
 export function pullPolicyOf(
   { spec }: RaftCluster,
   { image, renderer = LOCAL_IMAGES_RENDERER }: { image: string; renderer?: number | undefined },
-): string | undefined {
+): RaftCluster['spec']['image']['pullPolicy'] {
   const isLocal = image.startsWith('raftbase/') && renderer >= LOCAL_IMAGES_RENDERER
   return spec.image.pullPolicy ?? (isLocal ? 'Never' : undefined)
 }

@@ -36,7 +36,9 @@ export function runnerOf(
     nodeSelector: spec.scheduling.nodeSelector,
     // A time too large for JSON to hold exactly means forever, and so does an absent one.
     tolerations: spec.scheduling.tolerations?.map(({ tolerationSeconds, ...rest }) =>
-      Number.isSafeInteger(tolerationSeconds) ? { ...rest, tolerationSeconds } : rest,
+      tolerationSeconds !== undefined && Number.isSafeInteger(tolerationSeconds)
+        ? { ...rest, tolerationSeconds }
+        : rest,
     ),
     platform: Object.keys(platform).length === 0 ? undefined : platform,
   })

@@ -37,6 +37,16 @@ test('a misspelled marker, a missing description and a reused type name are erro
   expect(() => renderTypes([withField('# +typeName: Condition')])).toThrow('Condition differ')
 })
 
+test("the default of a section agrees with its fields' defaults", () => {
+  const sections = Object.values(readCrd('raftclusters').spec.properties!).filter(
+    (one) => typeof one.default === 'object',
+  )
+  const ofFields = sections.map(({ properties = {} }) =>
+    Object.fromEntries(Object.entries(properties).map(([name, field]) => [name, field.default])),
+  )
+  expect(ofFields).toMatchObject(sections.map((one) => one.default))
+})
+
 test('a schedule has every field of a backup', () => {
   expect(readCrd('raftbackupschedules').spec.properties).toMatchObject(
     readCrd('raftbackups').spec.properties!,

@@ -27,6 +27,8 @@ function dataLines(status: RaftClusterStatus): readonly string[] {
   const fields = [
     'hibernatedReplicas',
     'volumeSize',
+    'lowSpace',
+    'failingPod',
     'restore',
     'survivors',
     'recovery',

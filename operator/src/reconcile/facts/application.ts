@@ -28,8 +28,13 @@ export function applicationProblem(member: MemberView): MemberProblem | undefine
   return { reason: 'ApplicationNotReady', message: `its program is not ready: ${notReady}` }
 }
 
+interface ApplicationFailure extends MemberProblem {
+  /** A state machine has stopped with this error code. */
+  readonly code?: string
+}
+
 /** Returns a fault that waiting does not fix. */
-export function applicationFailure({ pod, report }: Instance): MemberProblem | undefined {
+export function applicationFailure({ pod, report }: Instance): ApplicationFailure | undefined {
   const declared = pod?.applicationVersion
   if (declared === undefined || report === undefined) return undefined
   if (minorOf(report.version) !== minorOf(declared)) {
@@ -43,6 +48,7 @@ export function applicationFailure({ pod, report }: Instance): MemberProblem | u
   const { code, message } = stopped.failure
   return {
     reason: 'MachineFailed',
+    code,
     message: `its machine ${stopped.name} has stopped: ${message} (${code})`,
   }
 }

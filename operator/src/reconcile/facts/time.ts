@@ -3,6 +3,6 @@
 import type { Observed } from '../observed.ts'
 
 /** A missing time counts as now. */
-export function secondsSince({ now }: Observed, time = now): number {
+export function secondsSince({ now }: Pick<Observed, 'now'>, time = now): number {
   return (Date.parse(now) - Date.parse(time)) / 1000
 }

@@ -12,6 +12,7 @@ import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
 import { type Advance, waiting } from './advance.ts'
 import { isOverdue } from './deadline.ts'
+import { secondsSince } from '../facts/time.ts'
 
 const LEAVE_SERVICES = 'LeaveServices'
 const DRAIN = 'Drain'
@@ -34,7 +35,7 @@ export function afterDrain(
   if (serving.length === 0) return { ...final, drains }
   const step = operation.member === final.member ? operation.step : undefined
   const since = operation.stepStartedAt ?? facts.observed.now
-  const seconds = (Date.parse(facts.observed.now) - Date.parse(since)) / 1000
+  const seconds = secondsSince(facts.observed, since)
   const isLate = seconds >= STEP_SECONDS_MAX
   const wait = (next: string, message: string): Advance => {
     return { ...waiting(next, message, final.member), drains }

@@ -20,6 +20,7 @@ import { hasPassedTrial } from './trial.ts'
 import { updateRevision, type Versions } from './revision.ts'
 import { learnersOf, votersOf } from '../facts/roster.ts'
 import { releaseIn } from '../facts/written-for.ts'
+import { secondsSince } from '../facts/time.ts'
 
 /** The delay between reconciles while the feature level is being raised. */
 const RAISED_SECONDS = 0.25
@@ -73,8 +74,8 @@ function isProven(
 function isFirstRelease({ cluster, observed }: Facts, { releases }: Versions): boolean {
   const { spec, status } = cluster
   if (releases === undefined || spec.bootstrap !== undefined) return false
-  const ageMs = Date.parse(observed.now) - Date.parse(status.bootstrap?.completedAt ?? '')
-  const isYoung = ageMs < spec.update.progressDeadlineSeconds * 1000
+  const age = secondsSince(observed, status.bootstrap?.completedAt ?? '')
+  const isYoung = age < spec.update.progressDeadlineSeconds
   return isYoung && isSameJson(releases.wanted, releases.proven)
 }
 

@@ -7,6 +7,7 @@ import type { Gate } from '../../api/gates.ts'
 import type { Facts } from '../facts/facts.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
 import type { MemberView } from '../facts/members.ts'
+import { secondsSince } from '../facts/time.ts'
 
 /** A safety check that currently fails. */
 export interface Blocker {
@@ -87,7 +88,7 @@ function healthBlockerOf(
     }
     // The status does not show a restart that finished between two reconciles.
     const since = [before.lastTransitionTime, pod?.runningSince ?? ''].toSorted().at(-1)!
-    const seconds = (Date.parse(observed.now) - Date.parse(since)) / 1000
+    const seconds = secondsSince(observed, since)
     if (seconds < healthySeconds) {
       const message = `${name} has been healthy for less than ${healthySeconds} s`
       return blocker('MinHealthySeconds', message)

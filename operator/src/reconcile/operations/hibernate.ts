@@ -11,6 +11,7 @@ import { isOverdue } from './deadline.ts'
 import { afterDrain } from './drain.ts'
 import { isRolloutNeeded } from './rollout.ts'
 import { replicasOf } from './wanted.ts'
+import { secondsSince } from '../facts/time.ts'
 
 /** A serving cluster waits this long for its last members, which then count as missing. */
 const STRAGGLER_SECONDS = 120
@@ -42,7 +43,7 @@ function isStopped({ observed, statefulSet }: Facts): boolean {
  * without a quorum, because a short election would otherwise end it.
  */
 export function isAwaitingClients({ clients, observed }: Facts, since = ''): boolean {
-  const seconds = (Date.parse(observed.now) - Date.parse(since)) / 1000
+  const seconds = secondsSince(observed, since)
   return (clients?.instances.length ?? 0) > 0 && seconds < CLIENTS_SECONDS
 }
 
@@ -66,7 +67,7 @@ export const advanceHibernate: Advancing = (facts, operation) => {
 export const advanceWake: Advancing = (facts, operation) => {
   const { members, electorate, observed, statefulSet } = facts
   const away = members.filter(({ healthy, isVoter }) => isVoter && !healthy)
-  const seconds = (Date.parse(observed.now) - Date.parse(operation.startedAt ?? '')) / 1000
+  const seconds = secondsSince(observed, operation.startedAt ?? '')
   // Reconciles read from caches again after the operation, so the caches get one more to catch up.
   const hasServed =
     conditionOf(facts.cluster.status.conditions, 'QuorumAvailable')?.status === 'True'

@@ -12,6 +12,7 @@ import type { MemberView } from '../facts/members.ts'
 import type { Facts } from '../facts/facts.ts'
 import { learnersOf, type RosterEntry, votersOf } from '../facts/roster.ts'
 import { promote } from './scale.ts'
+import { secondsSince } from '../facts/time.ts'
 
 const HOUR_SECONDS = 3600
 
@@ -60,7 +61,7 @@ function isLeftOnNode({ cluster, observed }: Facts, member: MemberView): boolean
   if (claim?.stranded === undefined || report !== undefined || pod?.node !== undefined) return false
   const before = cluster.status.members?.find((other) => other.name === name)
   if (before === undefined || before.healthy) return false
-  const seconds = (Date.parse(observed.now) - Date.parse(before.lastTransitionTime)) / 1000
+  const seconds = secondsSince(observed, before.lastTransitionTime)
   return seconds >= cluster.spec.selfHeal.unreachableSeconds
 }
 
@@ -96,9 +97,8 @@ function refusalOf(facts: Facts, { member, reason }: Loss): Blocker | undefined 
 
 /** Returns the replacements of the last hour. */
 export function recentReplacements({ cluster, observed }: Facts): readonly ReplacementStatus[] {
-  const now = Date.parse(observed.now)
   return (cluster.status.replacements ?? []).filter(
-    ({ startedAt }) => now - Date.parse(startedAt) < HOUR_SECONDS * 1000,
+    ({ startedAt }) => secondsSince(observed, startedAt) < HOUR_SECONDS,
   )
 }
 

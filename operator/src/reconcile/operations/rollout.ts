@@ -19,6 +19,7 @@ import { isFailingOnTrial, isSuspect, whyUnproven } from './trial.ts'
 import { outdatedPods, updateRevision } from './revision.ts'
 import { transferLeadership } from './scale.ts'
 import { votersOf } from '../facts/roster.ts'
+import { secondsSince } from '../facts/time.ts'
 
 const LEADERLESS_SECONDS = 30
 
@@ -125,14 +126,14 @@ function withoutMember(facts: Facts, outdated: readonly MemberView[]): Advance |
 function hasLasted({ cluster, observed }: Facts, reason: 'NoLeader' | 'QuorumLost'): boolean {
   const known = conditionOf(cluster.status.conditions, 'QuorumAvailable')
   if (known?.status !== 'False' || known.reason !== reason) return false
-  const seconds = (Date.parse(observed.now) - Date.parse(known.lastTransitionTime)) / 1000
+  const seconds = secondsSince(observed, known.lastTransitionTime)
   return seconds >= LEADERLESS_SECONDS
 }
 
 /** True if the member has been running for a while, so it is not in a crash loop. */
 function isUp({ cluster, observed }: Facts, { pod, report, isFresh }: MemberView): boolean {
   if (!isFresh || report?.state !== 'running') return false
-  const seconds = (Date.parse(observed.now) - Date.parse(pod?.runningSince ?? observed.now)) / 1000
+  const seconds = secondsSince(observed, pod?.runningSince)
   return seconds >= cluster.spec.update.minHealthySeconds
 }
 

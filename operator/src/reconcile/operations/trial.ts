@@ -81,7 +81,7 @@ export function hasPassedTrial(facts: Facts): boolean {
   if (!isOnTrial(facts)) return true
   const health = conditionOf(cluster.status.conditions, 'MembersHealthy')
   if (health?.status !== 'True') return false
-  const seconds = (Date.parse(observed.now) - Date.parse(health.lastTransitionTime)) / 1000
+  const seconds = secondsSince(observed, health.lastTransitionTime)
   return seconds >= cluster.spec.update.progressDeadlineSeconds
 }
 
@@ -122,8 +122,9 @@ export function divergenceOf(facts: Facts): Divergence | undefined {
     const { name, pod } = member
     const isNew = updated.includes(member)
     const isRecent = isNew || (since !== undefined && (pod?.lastExitAt ?? '') > since)
-    const causes = [isRecent && pod?.lastExit, isNew && applicationFailure(member)?.message]
-    const cause = causes.find((text) => text && text.includes('MACHINE_DIVERGED'))
+    const failure = isNew ? applicationFailure(member) : undefined
+    const stopped = failure?.code === 'MACHINE_DIVERGED' ? failure.message : undefined
+    const cause = isRecent && pod?.hasDiverged === true ? pod.lastExit : stopped
     if (cause)
       return { revision, message: `${name} has diverged: ${cause}`.slice(0, MESSAGE_LENGTH_MAX) }
   }

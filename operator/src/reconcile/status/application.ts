@@ -18,6 +18,7 @@ import { describeRelease, isUpdated } from '../operations/release.ts'
 import { divergenceOf } from '../operations/trial.ts'
 import type { Model } from '../steps/model.ts'
 import { clientsHealth, clientsStatus } from './clients.ts'
+import { secondsSince } from '../facts/time.ts'
 
 export function applicationStatus(model: Model): ApplicationStatus | undefined {
   const { versions, members } = model
@@ -62,6 +63,7 @@ export function applicationHealth(model: Model): FindingOf<'MembersHealthy'> | u
     status: 'False',
     reason: isPlanned ? 'ApplicationStarting' : 'ApplicationFailing',
     message: describeMembers(unready),
+    failingPod: isPlanned ? undefined : unready[0]?.name,
   }
 }
 
@@ -69,7 +71,7 @@ function isStarting({ cluster, observed }: Model, member: MemberView): boolean {
   if (applicationFailure(member) !== undefined || member.pod?.lastExit !== undefined) return false
   const before = cluster.status.members?.find(({ name }) => name === member.name)
   if (before?.healthy !== true) return true
-  return Date.parse(observed.now) - Date.parse(before.lastTransitionTime) < START_SECONDS * 1000
+  return secondsSince(observed, before.lastTransitionTime) < START_SECONDS
 }
 
 export function rolledBackText({ versions }: Model): string | undefined {

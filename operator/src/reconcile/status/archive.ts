@@ -19,6 +19,7 @@ import { describeAction, type PlannedEvent } from '../actions.ts'
 import { archiverChanges } from '../steps/archive.ts'
 import { isDeletionHeld } from '../steps/deletion.ts'
 import type { Model } from '../steps/model.ts'
+import { secondsSince } from '../facts/time.ts'
 
 const type = 'ArchiveHealthy'
 const REFRESH_SECONDS = 30
@@ -67,14 +68,12 @@ export function archiveOf(model: Model): {
     observedAt: observed.now,
     lagSeconds: Math.round(report.lagSeconds),
   }
-  const ageMs = Math.abs(Date.parse(observed.now) - Date.parse(kept.observedAt ?? ''))
+  const age = Math.abs(secondsSince(observed, kept.observedAt ?? ''))
   const isSame =
     before?.reason === finding.reason &&
     record.timeline === kept.timeline &&
     record.gapCount === kept.gapCount
-  return isSame && ageMs < REFRESH_SECONDS * 1000
-    ? { finding: before, record: kept }
-    : { finding, record }
+  return isSame && age < REFRESH_SECONDS ? { finding: before, record: kept } : { finding, record }
 }
 
 /** A gap is known by its beginning, because the end of an open gap moves. */

@@ -6,6 +6,7 @@ import { idsOnVolumes } from '../facts/adoption.ts'
 import { describeMembers, namesOf } from '../facts/members.ts'
 import { BOOTSTRAP_DEADLINE_SECONDS } from '../steps/bootstrap.ts'
 import type { Model } from '../steps/model.ts'
+import { secondsSince } from '../facts/time.ts'
 
 export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
   const type = 'Bootstrapped'
@@ -80,7 +81,7 @@ export function hasStoredOtherDomain({ history, members, electorate }: Model): b
 export function isAdopting({ cluster, observed, hasFormed }: Model): boolean {
   if (hasFormed || cluster.spec.bootstrap?.adopt === undefined) return false
   const startedAt = cluster.status.bootstrap?.startedAt ?? observed.now
-  return Date.parse(observed.now) - Date.parse(startedAt) < BOOTSTRAP_DEADLINE_SECONDS * 1000
+  return secondsSince(observed, startedAt) < BOOTSTRAP_DEADLINE_SECONDS
 }
 
 function adoptionOf({

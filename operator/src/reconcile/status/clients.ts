@@ -20,7 +20,11 @@ import { isOverdue } from '../operations/deadline.ts'
 import { areClientsStopped, whyClientsWait } from '../steps/clients.ts'
 import type { Model } from '../steps/model.ts'
 
-/** The field stays until nothing of the tier is left, because it makes the operator look. */
+/**
+ * Returns `status.application.clients`. After `spec.application.clients` is removed, this field
+ * tells the next reconcile to still read the clients' Deployment and Secret, so that it can clean
+ * them up. It is therefore kept until the Deployment, its pods and their credentials are gone.
+ */
 export function clientsStatus(model: Model): ClientsStatus | undefined {
   const { clients: tier, cluster, observed } = model
   if (tier === undefined) return undefined
@@ -81,7 +85,14 @@ export function clientsHealth(model: Model): FindingOf<'MembersHealthy'> | undef
   const first = firstOf(failing, failureOf) ?? whyStuck(model)
   if (first === undefined) return undefined
   const message = failing.length <= 1 ? first : `${first}; ${failing.length} client pods fail`
-  return { type: 'MembersHealthy', status: 'False', reason: 'ApplicationFailing', message }
+  const failingPod = (failing[0] ?? updated[0])?.name
+  return {
+    type: 'MembersHealthy',
+    status: 'False',
+    reason: 'ApplicationFailing',
+    message,
+    failingPod,
+  }
 }
 
 /** Returns undefined if the client pods are up to date. */

@@ -2,7 +2,7 @@
 // status.
 
 import { defined } from '../../../../lib/defined.ts'
-import { conditionOf, type ConditionType, failingPodOf } from '../../api/conditions.ts'
+import { conditionOf, type ConditionType } from '../../api/conditions.ts'
 import type { Condition, OperationStatus, RaftClusterStatus } from '../../api/crd-types.gen.ts'
 import type { EventReason } from '../../api/event-reasons.ts'
 import { withoutManualLink } from '../../api/manual-links.ts'
@@ -330,9 +330,11 @@ function problemEvents(before: RaftClusterStatus, after: RaftClusterStatus): Pla
     const was = conditionOf(before.conditions, type)
     const is = conditionOf(after.conditions, type)
     const name = reasons[is?.reason ?? '']
-    const member = failingPodOf(is)
+    const member = is?.reason === 'ApplicationFailing' ? after.failingPod : undefined
     if (is === undefined || name === undefined) return []
-    if (was?.reason === is.reason && failingPodOf(was) === member) return []
+    // An older CRD cannot store the pod, and its absence must not repeat the event.
+    const isSamePod = member === undefined || member === (before.failingPod ?? member)
+    if (was?.reason === is.reason && isSamePod) return []
     return [
       is.reason === 'WaitingForUser' || is.reason === 'BackupPending'
         ? normal(name, 'Update', is.message)

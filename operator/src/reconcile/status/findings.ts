@@ -26,6 +26,7 @@ import { isBeingRestarted, isStartingFirst } from './restarts.ts'
 import { nearlyFull, outOfSpace } from './space.ts'
 import { tlsReady } from '../tls/tls-ready.ts'
 import { upToDate } from './up-to-date.ts'
+import { secondsSince } from '../facts/time.ts'
 
 type Degradation = Pick<FindingOf<'Degraded'>, 'reason' | 'message'>
 
@@ -175,7 +176,7 @@ function progressing(model: Model): FindingOf<'Progressing'> {
   }
   const { message } = bootstrapped(model)
   const startedAt = cluster.status.bootstrap?.startedAt
-  const age = startedAt === undefined ? 0 : secondsBetween(startedAt, observed.now)
+  const age = secondsSince(observed, startedAt)
   if (age >= BOOTSTRAP_DEADLINE_SECONDS) {
     const stalled = `not formed after ${BOOTSTRAP_DEADLINE_SECONDS} s: ${message}`
     return { type, status: 'False', reason: 'Stalled', message: stalled }
@@ -276,8 +277,4 @@ function conflict({ conflicts }: Model): FindingOf<'Conflict'> {
     `${conflicts.join(', ')} exists and does not belong to this RaftCluster: delete it, or give ` +
     'this cluster another name'
   return { type, status: 'True', reason: 'NameConflict', message }
-}
-
-function secondsBetween(start: string, end: string): number {
-  return (Date.parse(end) - Date.parse(start)) / 1000
 }

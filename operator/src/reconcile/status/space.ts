@@ -7,15 +7,36 @@ import type { StorageReport } from '../observed.ts'
 import { type MemberView, namesOf } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { DISK_RESERVE_BYTES, freeSpaceAdvice } from './quota.ts'
+import type { Condition, LowSpace } from '../../api/crd-types.gen.ts'
+import { LEFT_RATIO, leftRatioOf } from '../../api/space.ts'
 
-/** The free share of the quota or volume at which the warning starts, and at which it clears. */
-const LEFT_RATIO = { begins: 0.15, ends: 0.2 } as const
 /** A write may be refused before the last byte of the quota is used. */
 const QUOTA_REACHED_RATIO = 0.9
 
+const RESOURCE_NAMES = { Quota: 'space quota', Volume: 'volume' } as const
+
+/** Returns `status.lowSpace`, which lists the quotas and volumes that `Degraded` describes. */
+export function lowSpaceOf(
+  model: Model,
+  conditions: readonly Condition[],
+): readonly LowSpace[] | undefined {
+  const reason = conditionOf(conditions, 'Degraded')?.reason
+  if (reason === 'StorageNearFull')
+    return [...shortages(model, 'Quota'), ...shortages(model, 'Volume')]
+  if (reason !== 'NoSpace') return undefined
+  return fullMembers(model).map(({ name, report }) => ({
+    member: name,
+    resource: isDiskFull(report?.storage) ? 'Volume' : 'Quota',
+  }))
+}
+
+function fullMembers({ members }: Model): readonly MemberView[] {
+  return members.filter(({ report }) => report?.alarms.includes('NOSPACE') === true)
+}
+
 /** Returns undefined unless writes are being rejected for lack of space. */
 export function outOfSpace(model: Model): string | undefined {
-  const full = model.members.filter(({ report }) => report?.alarms.includes('NOSPACE') === true)
+  const full = fullMembers(model)
   if (full.length === 0) return undefined
   const byDisk = full.filter(({ report }) => isDiskFull(report?.storage))
   const byQuota = full.filter((member) => !byDisk.includes(member))
@@ -48,12 +69,8 @@ function isDiskFull(storage: StorageReport | undefined): boolean {
  * undefined if there are none.
  */
 export function nearlyFull(model: Model): string | undefined {
-  const quotas = shortages(model, 'space quota', ({ quotaBytes, quotaUsedBytes = 0 }) =>
-    quotaBytes === undefined ? 1 : 1 - quotaUsedBytes / quotaBytes,
-  )
-  const volumes = shortages(model, 'volume', ({ diskBytes, diskFreeBytes }) =>
-    diskBytes === undefined || diskFreeBytes === undefined ? 1 : diskFreeBytes / diskBytes,
-  )
+  const quotas = shortageText(model, 'Quota')
+  const volumes = shortageText(model, 'Volume')
   const causes = [
     ...(quotas === '' ? [] : [`${quotas}: ${freeSpaceAdvice(model)}`]),
     ...(volumes === '' ? [] : [`${volumes}: raise spec.storage.size`]),
@@ -61,21 +78,29 @@ export function nearlyFull(model: Model): string | undefined {
   return causes.length === 0 ? undefined : causes.join('; ')
 }
 
-/**
- * The higher threshold applies only to a quota or volume that the condition already names.
- * Otherwise a volume that never crossed the lower one would keep a warning about the quota alive.
- */
-function shortages(
-  { cluster, members }: Model,
-  resource: 'space quota' | 'volume',
-  leftRatioOf: (storage: StorageReport) => number,
-): string {
-  const known = conditionOf(cluster.status.conditions, 'Degraded')?.message ?? ''
-  const clauses = members.flatMap(({ name, report }) => {
-    const subject = `% of the ${resource} of ${name} is`
-    const left = known.includes(subject) ? LEFT_RATIO.ends : LEFT_RATIO.begins
-    const isShort = leftRatioOf(report?.storage ?? {}) < left
-    return isShort ? [`less than ${Math.round(left * 100)} ${subject} left`] : []
+function shortageText(model: Model, resource: LowSpace['resource']): string {
+  const clauses = shortages(model, resource).map((low) => {
+    const percent = Math.round(thresholdOf(model, low) * 100)
+    return `less than ${percent} % of the ${RESOURCE_NAMES[resource]} of ${low.member} is left`
   })
   return clauses.join(', ')
+}
+
+function shortages(model: Model, resource: LowSpace['resource']): readonly LowSpace[] {
+  return model.members.flatMap(({ name, report }) => {
+    const low = { member: name, resource }
+    return leftRatioOf(report?.storage ?? {}, resource) < thresholdOf(model, low) ? [low] : []
+  })
+}
+
+/**
+ * The higher threshold applies only to a quota or volume that the status already lists. Otherwise a
+ * volume that never crossed the lower one would keep a warning about the quota alive. An older
+ * operator or CRD leaves no list, and then the higher threshold applies to all of them.
+ */
+function thresholdOf({ cluster: { status } }: Model, { member, resource }: LowSpace): number {
+  const isWarning = conditionOf(status.conditions, 'Degraded')?.reason === 'StorageNearFull'
+  const isListed =
+    status.lowSpace?.some((low) => low.member === member && low.resource === resource) ?? true
+  return isWarning && isListed ? LEFT_RATIO.ends : LEFT_RATIO.begins
 }

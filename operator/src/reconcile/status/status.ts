@@ -38,6 +38,7 @@ import { rendererStatus } from '../operations/renderer.ts'
 import { updateRevision } from '../operations/revision.ts'
 import { scaleNeeded } from '../operations/scale.ts'
 import { certificateStatuses } from '../tls/tls-ready.ts'
+import { lowSpaceOf } from './space.ts'
 
 /**
  * These are the limits of the CRD, which rejects a status that exceeds them. The texts come from
@@ -67,6 +68,8 @@ export function deriveStatus(model: Model): RaftClusterStatus {
     observedGeneration: generation,
     phase: phaseOf(model, conditions),
     problem: problemOf(findings),
+    failingPod: findings.find(({ reason }) => reason === 'ApplicationFailing')?.failingPod,
+    lowSpace: lowSpaceOf(model, conditions),
     ready: `${readyReplicas}/${hasFormed || model.isHibernated || cluster.spec.bootstrap !== undefined ? cluster.spec.replicas : initialCount}`,
     replicas: observed.pods.length,
     readyReplicas,

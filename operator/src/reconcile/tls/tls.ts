@@ -47,6 +47,7 @@ import {
   trustedOf,
   notYetPresenting,
 } from './tls-views.ts'
+import { secondsSince } from '../facts/time.ts'
 
 /**
  * The minimum duration of a rotation phase. Applications get new files from their kubelets and
@@ -173,7 +174,7 @@ function hasLasted({ observed: { tls, now } }: Model): boolean {
   const written = Object.values(tls?.leaves ?? {}).flatMap(({ since }) => since ?? [])
   // An older operator recorded the time only on the CA's Secret.
   return [tls?.ca?.since, ...written].every(
-    (since) => secondsSince(since, now) >= PHASE_SECONDS_MIN,
+    (since) => secondsSince({ now }, since) >= PHASE_SECONDS_MIN,
   )
 }
 
@@ -278,7 +279,7 @@ function whyIssue(
   if (removed.length > 0) return `the spec no longer names ${removed.join(', ')}`
   if (isDue(certificate, now)) return 'two thirds of its lifetime have passed'
   if (!isValidAt(certificate, now)) return validityText(certificate)
-  const isOld = secondsSince(certificate.notBefore, now) * 1000 > lifetimeMs
+  const isOld = secondsSince({ now }, certificate.notBefore) * 1000 > lifetimeMs
   return isOld ? 'it is older than its duration in spec.tls' : undefined
 }
 
@@ -307,8 +308,4 @@ function canonical(host: string): string {
   return [...head, ...zeros, ...tail]
     .map((group) => Number.parseInt(group, 16).toString(16))
     .join(':')
-}
-
-function secondsSince(since: string | undefined, now: string): number {
-  return since === undefined ? 0 : (Date.parse(now) - Date.parse(since)) / 1000
 }

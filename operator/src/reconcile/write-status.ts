@@ -1,0 +1,35 @@
+// Writes the status of a RaftCluster, also if its CRD has not been upgraded with the operator.
+
+import { defined } from '../../../lib/defined.ts'
+import type { RaftClusterStatus } from '../api/crd-types.gen.ts'
+import type { KubeObject } from '../api/kube-object.ts'
+import { STATUS_FIELD_MANAGER } from '../api/labels.ts'
+import type { RaftCluster } from '../api/raft-cluster.ts'
+import { RAFT_CLUSTERS } from '../api/resource-types.ts'
+import { isKubeError } from '../kube/errors.ts'
+import type { KubeApi } from '../kube/kube-api.ts'
+
+/**
+ * The API server rejects a whole status if the CRD lacks one of its fields. The write is then
+ * repeated without the fields that only refine warnings, so that they never block a reconcile.
+ */
+export async function writeStatus(
+  { apiVersion, kind, metadata: { name, namespace, uid, resourceVersion } }: RaftCluster,
+  status: RaftClusterStatus,
+  { api, signal }: { readonly api: KubeApi; readonly signal: AbortSignal },
+): Promise<KubeObject> {
+  const head = {
+    apiVersion,
+    kind,
+    metadata: { name, namespace, uid, ...defined({ resourceVersion }) },
+  }
+  const options = { fieldManager: STATUS_FIELD_MANAGER, force: true, signal }
+  try {
+    return await api.applyStatus(RAFT_CLUSTERS, { ...head, status }, options)
+  } catch (error) {
+    const { failingPod, lowSpace, ...essential } = status
+    const isUnknown = isKubeError(error) && error.refusal === 'unknownField'
+    if (!isUnknown || (failingPod ?? lowSpace) === undefined) throw error
+    return await api.applyStatus(RAFT_CLUSTERS, { ...head, status: essential }, options)
+  }
+}
