@@ -47,6 +47,7 @@ const BY_NAME: Readonly<Record<string, readonly string[]>> = {
   // A storage class cannot be corrected later, so these must be valid.
   storageClassName: ['standard', 'fast.example.org', '1'],
   duration: ['1h', '2160h', '87600h'],
+  interval: ['50ms', '1s', '10m'],
   retention: ['1h', '1h30m', '90m', '3600s', '1000', '1', '2160h', '87600h'],
 }
 
