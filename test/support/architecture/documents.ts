@@ -88,7 +88,9 @@ export function findDeadLinks(documents: readonly Document[], files: readonly st
   const violations: string[] = []
   for (const { path, text } of documents) {
     if (!path.endsWith('.md')) continue
-    for (const match of text.matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)) {
+    // A regular expression in a code span can look like a link.
+    const prose = text.replaceAll(/`[^`\n]+`/g, '')
+    for (const match of prose.matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)) {
       const link = match[1]!
       if (/^[a-z]+:/.test(link)) continue
       const target = join(dirname(path), link).replace(/\/$/, '')
