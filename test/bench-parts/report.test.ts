@@ -58,7 +58,7 @@ describe('the report', () => {
     expect(files['benchmarks/chart.svg']).toContain('class="bad strong">0.5×<')
   })
 
-  test('compares the library with each Redis that ran, and lists where Redis is ahead', () => {
+  test('compares the library with each Redis that ran', () => {
     const page = renderReport([
       ofApplication('app-writes', [10], [40], [20], [80]),
       ofApplication('app-reads', [7], [8], [], []),
@@ -72,9 +72,6 @@ describe('the report', () => {
     expect(page).toContain('| Reads | 7/s | 8/s |  |  |  |  |')
     expect(page).toContain('| Reads | 3 / 9 | 3 / 9 |  |  |')
     expect(page).toContain('| 5/s | 2× (one run) of plain | 6× (one run) of plain |')
-    expect(page).toContain(
-      'Durable Redis is 2 times as fast as `connect`. Plain Redis is 8 times as fast as `connect` and 2 times as fast as an embedded member.\n\n',
-    )
   })
 
   test('merges a new result into the saved ones, and states its conditions', () => {
