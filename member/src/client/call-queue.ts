@@ -9,7 +9,14 @@ import type { CallOptions } from './channel.ts'
 import { BATCH_CALLS_MAX } from '../wire/batch-limits.ts'
 import { type Batched, ClientSession } from './client-session.ts'
 import { isAwaited, KeyOrder, type KeyUse, type Place } from './key-order.ts'
-import { EXPIRING_PUT, EXPIRING_TXN, expiringTxnOf, INCREMENT, type Method } from './methods.ts'
+import {
+  DEADLINES,
+  EXPIRING_PUT,
+  EXPIRING_TXN,
+  expiringTxnOf,
+  INCREMENT,
+  type Method,
+} from './methods.ts'
 import { type Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
 import type { AbortListeners } from './abort-listeners.ts'
 import type { WriteGate } from './write-gate.ts'
@@ -177,7 +184,7 @@ export class CallQueue {
         const call = free[at]!
         if (call.hasEnded) continue
         const batch = call.method.isRead === true && !isAwaited(call.place!) ? reads : writes
-        if (!this.#session.isAvailable) this.#sendSingly(call)
+        if (!this.#session.isAvailable || !isBatchable(call)) this.#sendSingly(call)
         else if (!batch.maybeAdd(call)) break
       }
       this.#sendBatch(reads)
@@ -278,7 +285,7 @@ class Batch {
   }
 
   maybeAdd(call: Queued): boolean {
-    if (call.state !== 'waiting' || call.isAlone || this.calls.length === BATCH_CALLS_MAX)
+    if (call.state !== 'waiting' || !isBatchable(call) || this.calls.length === BATCH_CALLS_MAX)
       return false
     const bytes = call.hasPrefix ? Infinity : call.bytes.length + CALL_OVERHEAD_BYTES
     if (bytes > this.#freeBytes && this.calls.length > 0) return false
@@ -286,6 +293,11 @@ class Batch {
     this.calls.push(call)
     return true
   }
+}
+
+/** A read that a write follows travels as a transaction, which cannot read a deadline. */
+function isBatchable({ isAlone, method, place }: Queued): boolean {
+  return !isAlone && !(method === DEADLINES && isAwaited(place!))
 }
 
 /** From now on, the member keeps the call's timeout. */

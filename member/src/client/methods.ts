@@ -166,6 +166,7 @@ export const DEADLINES: Method<keys.DeadlinesRequest, keys.DeadlinesResponse> = 
   decode: keys.decodeDeadlinesResponse,
   isIdempotent: true,
   isRead: true,
+  batchKind: batch.BatchCallKind.DEADLINES,
 }
 
 /** A retry is safe, because a lease whose ID the client never learns expires by itself. */

@@ -166,6 +166,7 @@ export const BatchCallKind = {
   TOUCH: 5,
   INCREMENT: 6,
   EXPIRING_PUT: 7,
+  DEADLINES: 8,
 } as const
 
 /** The last three fields are those of PutExpiry. */
@@ -365,7 +366,7 @@ export interface CallResult {
    * user's. Results are kept for 10 minutes, up to 4 MiB for a session and 16 MiB in all.
    */
   readonly status: CallStatus | undefined
-  /** The read is costly, does not fit into the response, or fails. The client sends it to KV/Range. */
+  /** The read is costly, does not fit into the response, or fails. The client sends it to its own method. */
   readonly sendAlone: boolean
 }
 

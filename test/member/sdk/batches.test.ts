@@ -39,6 +39,21 @@ test('the reads and writes of one key are one request, and each has its own resu
   expect([refused.error, methods]).toEqual(['INVALID_ARGUMENT', ['Batch']])
 })
 
+test('a read of a deadline joins the batch, unless a write follows it', async () => {
+  const { kv, methods } = await start()
+  const touch = (ttlSeconds: number) => kv.touch('text', { ttlSeconds })
+  const [first, read] = await Promise.all([touch(10), kv.expiry('text'), kv.get('text')])
+  expect([read, methods.splice(0)]).toEqual([first, ['Batch']])
+  const [before, second, between] = await Promise.all([
+    kv.expiry('text'),
+    touch(20),
+    kv.expiry('text'),
+    touch(30),
+  ])
+  expect([before, between]).toEqual([first, second])
+  expect(methods).toEqual(['Deadlines', 'Batch', 'Deadlines', 'Batch'])
+})
+
 test('a read that a write follows does not show a key long past its deadline', async () => {
   const { program, kv } = await start()
   await kv.put('token', '', { ttlSeconds: 1 })

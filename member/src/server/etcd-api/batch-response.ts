@@ -23,6 +23,7 @@ import { decodeKeptResult } from '../../wire/state.gen.ts'
 import type { Writer } from '../../wire/writer.ts'
 import { refusalStatus } from './error-map.ts'
 import { nested, type Part } from './long-response.ts'
+import { writeDeadlinesPage } from './services/keys.ts'
 import { outcomeParts } from './services/kv.ts'
 import type { UnaryCall } from './unary.ts'
 
@@ -55,6 +56,10 @@ const RESULT_FORGOTTEN: Status = {
   details: { reason: 'resultForgotten' },
 }
 
+export function isRead({ kind }: wire.BatchCall): boolean {
+  return kind === wire.BatchCallKind.RANGE || kind === wire.BatchCallKind.DEADLINES
+}
+
 export function encodeStatus({ code, message, hint = '', details }: Status): Uint8Array {
   return wire.encodeCallStatus({
     code,
@@ -78,9 +83,9 @@ export function respondToBatch(
   /** These results were too large to keep, and belong at these offsets. */
   const large: { readonly offset: number; readonly outcome: ApplyOutcome }[] = []
   let [reads, writes] = [0, 0]
-  for (const { kind } of call.request.message.calls) {
-    if (kind === wire.BatchCallKind.RANGE) {
-      codes.push(writeRead(w, found[reads++]))
+  for (const one of call.request.message.calls) {
+    if (isRead(one)) {
+      codes.push(writeRead(w, one, found[reads++], member))
       continue
     }
     const result = kept.tag() === 0 ? new Uint8Array(0) : kept.bytes()
@@ -105,7 +110,7 @@ export function respondToBatch(
   }
 }
 
-/** A read without a result is left to KV/Range, which can wait, work in slices and name errors. */
+/** A read without a result is left to its own method, which can wait and name errors. */
 function runReads({ request, caller }: BatchCall, member: ServingMember) {
   const state = member.stateMachine
   const { store } = state
@@ -127,7 +132,12 @@ function runReads({ request, caller }: BatchCall, member: ServingMember) {
   return { found, bytes }
 }
 
-function writeRead(w: Writer, result: RangeResult | undefined): Code | undefined {
+function writeRead(
+  w: Writer,
+  { kind }: wire.BatchCall,
+  result: RangeResult | undefined,
+  member: ServingMember,
+): Code | undefined {
   w.byte(RESULTS)
   if (result === undefined) {
     w.bytes(SEND_ALONE)
@@ -137,7 +147,8 @@ function writeRead(w: Writer, result: RangeResult | undefined): Code | undefined
   w.byte(RESPONSE)
   const inner = w.begin()
   writeInnerHeader(w, result.revision)
-  writeRange(w, result)
+  if (kind === wire.BatchCallKind.RANGE) writeRange(w, result)
+  else writeDeadlinesPage(w, result, member.clusterTimeMs())
   w.end(inner)
   w.end(outer)
   return CODES.ok

@@ -20,10 +20,18 @@ import type { ServingMember } from '../../../store/node/facade.ts'
 import { checkInterval } from '../../../store/node/time/overdue.ts'
 import { BATCH_BYTES_MAX, BATCH_CALLS_MAX, BATCH_WINDOW } from '../../../wire/batch-limits.ts'
 import * as wire from '../../../wire/batch.gen.ts'
+import { decodeDeadlinesRequest } from '../../../wire/keys.gen.ts'
 import { decodeRangeRequest } from '../../../wire/kv.gen.ts'
-import { type Batch, type BatchCall, encodeStatus, respondToBatch } from '../batch-response.ts'
+import {
+  type Batch,
+  type BatchCall,
+  encodeStatus,
+  isRead,
+  respondToBatch,
+} from '../batch-response.ts'
 import { failureStatus, refusalStatus, tooManyOps } from '../error-map.ts'
 import { unary } from '../unary.ts'
+import { deadlinesQueryOf } from './keys.ts'
 
 const LEVEL_TOO_LOW: Status = {
   ...status(
@@ -43,6 +51,7 @@ const PATHS: Readonly<Record<number, string>> = {
   [wire.BatchCallKind.TOUCH]: '/raftbase.Keys/Touch',
   [wire.BatchCallKind.INCREMENT]: '/raftbase.Keys/Increment',
   [wire.BatchCallKind.EXPIRING_PUT]: '/raftbase.Keys/Txn',
+  [wire.BatchCallKind.DEADLINES]: '/raftbase.Keys/Deadlines',
 } satisfies Record<(typeof wire.BatchCallKind)[keyof typeof wire.BatchCallKind], string>
 
 export const batch = unary<Batch>({
@@ -94,6 +103,8 @@ function begin(call: BatchCall, member: ServingMember): void {
   let hasWide = false
   for (const one of calls) {
     if (one.kind === wire.BatchCallKind.RANGE) reads.push(toRange(decodeRangeRequest(one.request)))
+    else if (one.kind === wire.BatchCallKind.DEADLINES)
+      reads.push(deadlinesQueryOf(decodeDeadlinesRequest(one.request)))
     else {
       const request = decodeWrite(one)
       hasWide ||= isWide(request)
@@ -123,7 +134,7 @@ function whyInvalid({ calls, sequence, oldestAwaited }: wire.BatchRequest): stri
   // The number after the sequence must be a safe integer too, because snapshots may hold it.
   const end = Math.min(oldestAwaited + BATCH_WINDOW, Number.MAX_SAFE_INTEGER)
   if (sequence >= oldestAwaited && sequence < end) return undefined
-  if (calls.every(({ kind }) => kind === wire.BatchCallKind.RANGE)) return undefined
+  if (calls.every(isRead)) return undefined
   return `sequence must be one of the ${BATCH_WINDOW} numbers from oldest_awaited on`
 }
 

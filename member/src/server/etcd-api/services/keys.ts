@@ -8,6 +8,7 @@ import type { ServingMember } from '../../../store/node/facade.ts'
 import { checkOverdue } from '../../../store/node/time/overdue.ts'
 import * as wire from '../../../wire/keys.gen.ts'
 import { newTxnRequest } from '../../../wire/kv.gen.ts'
+import type { Writer } from '../../../wire/writer.ts'
 import { type UnaryCall, unary } from '../unary.ts'
 import { toTxnCall, TXN_STEPS, type TxnCall } from './kv.ts'
 
@@ -66,7 +67,7 @@ export const deadlines = unary<wire.DeadlinesRequest>({
   },
   confirmed(call, member) {
     const { store } = member.stateMachine
-    const query = queryOf(call.request)
+    const query = deadlinesQueryOf(call.request)
     if (!mayRead(call)) return
     if (store.isCostlyRange(query)) call.inSlices(costlyPage(call, member))
     else respondWithPage(call, member, store.range(query))
@@ -83,7 +84,12 @@ function afterFirstLevel<Request>(
   else call.afterFirstLevel(begin)
 }
 
-function queryOf({ key, rangeEnd, revision, limit: wanted }: wire.DeadlinesRequest): RangeQuery {
+export function deadlinesQueryOf({
+  key,
+  rangeEnd,
+  revision,
+  limit: wanted,
+}: wire.DeadlinesRequest): RangeQuery {
   const limit = wanted === 0 ? PAGE_KEYS_MAX : Math.min(wanted, PAGE_KEYS_MAX)
   return { key, rangeEnd, revision, limit, countMax: limit + 1, keysOnly: true }
 }
@@ -96,7 +102,7 @@ function mayRead(call: DeadlinesCall): boolean {
 /** The read has waited in a queue, so its permissions are checked again. */
 function* costlyPage(call: DeadlinesCall, member: ServingMember): Slices<void> {
   if (!mayRead(call)) return
-  const result = yield* member.stateMachine.store.rangeInSlices(queryOf(call.request))
+  const result = yield* member.stateMachine.store.rangeInSlices(deadlinesQueryOf(call.request))
   respondWithPage(call, member, result)
 }
 
@@ -109,8 +115,15 @@ function respondWithPage(
     call.reject(result.reason, result)
     return
   }
+  checkOverdue(member, call.request, result.kvs)
+  const w = call.newResponse(result.revision)
+  writeDeadlinesPage(w, result, member.clusterTimeMs())
+  call.respond(w)
+}
+
+/** Writes a DeadlinesResponse without its header. */
+export function writeDeadlinesPage(w: Writer, result: RangeResult, timeMs: number): void {
   const { kvs } = result
-  checkOverdue(member, call.request, kvs)
   const keys: wire.KeyDeadline[] = []
   for (let row = 0, bytes = 0; row < kvs.length && bytes < PAGE_KEY_BYTES_MAX; row++) {
     keys.push({
@@ -123,7 +136,5 @@ function respondWithPage(
     bytes += kvs.keyLength(row)
   }
   const more = result.more || keys.length < kvs.length
-  const w = call.newResponse(result.revision)
-  wire.writeDeadlinesResponse(w, { header: undefined, keys, more, timeMs: member.clusterTimeMs() })
-  call.respond(w)
+  wire.writeDeadlinesResponse(w, { header: undefined, keys, more, timeMs })
 }
