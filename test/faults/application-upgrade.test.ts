@@ -1,23 +1,25 @@
-// Three programs with embedded members and a state machine go from the released 0.3.0 library to
+// Three programs with embedded members and a state machine go from a released library to
 // this one and back, one at a time, while all of them propose commands.
 
 import { once } from 'node:events'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { FEATURE_LEVEL } from '../../member/src/store/apply/request.ts'
 import { connect } from '../../member/src/sdk/index.ts'
+import { BUNDLED_LIBRARY } from '../support/bundled-member.ts'
 import { eventually } from '../support/eventually.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { checkOutRelease } from '../support/released.ts'
 import type { Report } from './support/ledger-program.ts'
 
-const CURRENT = join(import.meta.dirname, '../../member/src/sdk/index.ts')
+const VERSIONS = IS_NIGHTLY ? (['0.3.0', '0.4.0'] as const) : (['0.4.0'] as const)
 const ROUNDS_PER_PROCESS = 5
 
-test('an application of 0.3.0 upgrades, and can roll back until it is finalized', async ({
-  skip,
-}) => {
-  const released = (await checkOutRelease('0.3.0')) ?? skip('the release is not in this clone')
+vi.setConfig({ testTimeout: 480_000 })
+
+test.for(VERSIONS)('programs of %s can roll back until finalized', async (version, { skip }) => {
+  const released = (await checkOutRelease(version)) ?? skip('the release is not in this clone')
   onTestFinished(() => released.remove())
   const cluster = await ProcessCluster.create(3)
   onTestFinished(() => cluster.destroy())
@@ -47,9 +49,9 @@ test('an application of 0.3.0 upgrades, and can roll back until it is finalized'
   }
 
   await Promise.all(cluster.members.map((member) => run(member, released.library)))
-  await rollOut(CURRENT, 'SIGTERM')
+  await rollOut(BUNDLED_LIBRARY, 'SIGTERM')
   await rollOut(released.library, 'SIGTERM')
-  await rollOut(CURRENT, 'SIGKILL')
+  await rollOut(BUNDLED_LIBRARY, 'SIGKILL')
 
   const n1 = cluster.member('n1')
   const finalize = () => fetch(`${n1.api}/cluster/finalize`, { method: 'POST' })
@@ -59,7 +61,7 @@ test('an application of 0.3.0 upgrades, and can roll back until it is finalized'
   expect(await cluster.kill(n1, 'SIGTERM')).toBe(0)
   expect(await once(start(n1, released.library), 'close')).toEqual([1, null])
   expect(n1.output).toContain('invalid downgrade')
-  await run(n1, CURRENT)
+  await run(n1, BUNDLED_LIBRARY)
 
   // Every process of either version computed the same history, also from the other's snapshots.
   const { marks: history } = reports.at(-1)!
@@ -70,4 +72,4 @@ test('an application of 0.3.0 upgrades, and can roll back until it is finalized'
   using client = connect({ endpoints: `http://127.0.0.1:${n1.clientPort}` })
   expect((await client.kv.get('machine/ledger/v2/head')).revision).toBeGreaterThan(0)
   expect(cluster.running).toHaveLength(3)
-}, 480_000)
+})

@@ -11,13 +11,15 @@ import { VERSION } from '../../member/src/version.ts'
 import { EtcdClient, refusalOf } from '../etcd-api/support/etcd-client.ts'
 import { endpointsOf, hashOf, TestArchive } from '../support/archive.ts'
 import { runCommand } from '../support/command.ts'
-import type { MemberProcess } from '../support/process-cluster.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
+import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
 import { checkOutRelease } from '../support/released.ts'
 import { FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 480_000 })
 
-const VERSIONS = ['0.1.0', '0.2.0', '0.3.0', '0.4.0'] as const
+const RELEASED = ['0.1.0', '0.2.0', '0.3.0', '0.4.0'] as const
+const VERSIONS = IS_NIGHTLY ? RELEASED : RELEASED.slice(-1)
 
 async function switchVersion(
   run: FaultRun,
@@ -92,6 +94,31 @@ async function expectNoRestDeadlines(members: Record<'released' | 'current', Mem
   expect(await restStatuses(members.released)).toEqual([400, 404, 404])
   expect(await restStatuses(members.current)).toEqual([409, 409, 409])
 }
+
+test.for(RELEASED)('the data that a killed %s leaves opens whole', async (version, { skip }) => {
+  const released = (await checkOutRelease(version)) ?? skip('the release is not in this clone')
+  onTestFinished(() => released.remove())
+  const cluster = await ProcessCluster.create(1)
+  onTestFinished(() => cluster.destroy())
+  const member = cluster.member('n1')
+  const urlOf = (i: number): string => `${member.api}/v1/kv/key-${i % 5}`
+  member.program = released.program
+  cluster.start(member)
+  await cluster.agreedLeader()
+  for (let i = 0; i < 20; i++) {
+    expect((await fetch(urlOf(i), { method: 'PUT', body: `value ${i}` })).ok).toBe(true)
+  }
+  expect((await fetch(urlOf(0), { method: 'DELETE' })).ok).toBe(true)
+  await cluster.kill(member, 'SIGKILL')
+
+  member.program = undefined
+  cluster.start(member)
+  await cluster.agreedLeader()
+  using client = clientOf(member)
+  const found = await Array.fromAsync(client.kv.list(), ({ key, value }) => [key, value])
+  expect(found).toEqual([1, 2, 3, 4].map((i) => [`key-${i}`, `value ${15 + i}`]))
+  expect(await (await fetch(`${urlOf(0)}?revision=4`)).text()).toBe('value 0')
+})
 
 test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (version, { skip }) => {
   const released = (await checkOutRelease(version)) ?? skip('the release is not in this clone')

@@ -53,3 +53,6 @@ const DIRECTORY = join(COMPILE_CACHE, `member-${sourcesDigest(FOLDERS, import.me
 if (!existsSync(DIRECTORY)) await build(DIRECTORY)
 
 export const BUNDLED_MEMBER = join(DIRECTORY, 'raftbase.mjs')
+/** This folder has a file for each entry point of the package and for each thread. */
+export const BUNDLE = join(DIRECTORY, 'plain/bundle')
+export const BUNDLED_LIBRARY = join(BUNDLE, 'embed.cjs')

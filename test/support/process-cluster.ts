@@ -262,13 +262,8 @@ export class ProcessCluster {
   }
 }
 
-/**
- * Returns this process's environment without the variables that configure a member. Members have
- * their own compile cache.
- */
+/** Returns this process's environment without the variables that configure a member. */
 function inherited(): NodeJS.ProcessEnv {
-  const entries = Object.entries(process.env).filter(
-    ([name]) => !name.startsWith('RAFTBASE_') && name !== 'NODE_COMPILE_CACHE',
-  )
+  const entries = Object.entries(process.env).filter(([name]) => !name.startsWith('RAFTBASE_'))
   return Object.fromEntries(entries)
 }

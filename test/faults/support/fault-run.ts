@@ -343,7 +343,7 @@ export class FaultRun {
       for (let next = left.pop(); next !== undefined; next = left.pop()) {
         const { via, key } = next
         const revision = listed.get(via)!.get(key) ?? (await this.#revisionSeen(via, key))
-        if (revision === undefined || revision < newest.get(key)!)
+        if (revision < newest.get(key)!)
           missing.push(`${via.name} ${key}: seen at revision ${revision}`)
       }
     }
@@ -352,17 +352,18 @@ export class FaultRun {
   }
 
   /**
-   * Returns the revision of a linearizable read of the key through the member, or undefined if no
-   * attempt succeeded.
+   * Returns the revision of a linearizable read of the key through the member. It throws if no
+   * attempt succeeds, so that thousands of further keys are not tried on a member that is gone.
    */
-  async #revisionSeen(via: MemberProcess, key: string): Promise<number | undefined> {
+  async #revisionSeen(via: MemberProcess, key: string): Promise<number> {
+    const failures: string[] = []
     for (let i = 0; i < ATTEMPTS; i++) {
       const request = { type: 'get', key } as const
       const { outcome } = await this.load.run({ client: 'reader', via, request, timeoutMs: 5000 })
       if (outcome.type === 'done') return outcome.response.revision
-      this.note('a read after the end', `${via.name} ${key} ${outcome.detail}`)
+      failures.push(outcome.detail)
     }
-    return undefined
+    throw new Error(`${this.id} ACK: ${via.name} does not read ${key}: ${failures.join('; ')}`)
   }
 
   /** Checks HASH and log matching on the contents of the disks. */

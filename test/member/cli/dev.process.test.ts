@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
+import { BUNDLED_LIBRARY } from '../../support/bundled-member.ts'
 import { eventually } from '../../support/eventually.ts'
 import { UserAdmin } from '../../support/user-admin.ts'
 
@@ -226,7 +227,7 @@ test('with authentication enabled, the output shows how to get the status and re
 })
 
 describe('a program', () => {
-  const entry = new URL('../../../member/src/sdk/index.ts', import.meta.url).href
+  const entry = BUNDLED_LIBRARY
   const source = `
     const member = await (await import('${entry}')).startMember()
     await member.kv.put(process.env.PORT, '')

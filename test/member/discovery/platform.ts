@@ -151,9 +151,9 @@ export class Platform {
   #spawn(host: string, options: InstanceOptions): Instance {
     const { dataDir = join(this.folder, host), manner = 'close', environment } = options
     const own = { RAFTBASE_LISTEN_HOST: host, RAFTBASE_DATA_DIR: dataDir, ...environment }
-    const { NODE_OPTIONS, LOG } = process.env
+    const { NODE_OPTIONS, NODE_COMPILE_CACHE, LOG } = process.env
     const program = join(import.meta.dirname, 'instance-program.ts')
-    const env = { NODE_OPTIONS, LOG, ...this.environment, ...own }
+    const env = { NODE_OPTIONS, NODE_COMPILE_CACHE, LOG, ...this.environment, ...own }
     const child = spawn(process.execPath, [program, LIBRARY, manner], { cwd: this.folder, env })
     const counts = { acknowledged: 0, watched: 0, failures: [], stderr: '' }
     const instance: Instance = { host, dataDir, child, exited: once(child, 'close'), ...counts }

@@ -10,6 +10,9 @@ import {
 import { Calls } from '../../../../member/src/sdk/adapters/bullmq/store/calls.ts'
 import { type Host, pause } from '../../../../member/src/sdk/adapters/bullmq/store/host.ts'
 import { startTestCluster } from '../../../../member/src/sdk/testing/testing.ts'
+import { useBundledThreads } from '../../../support/bundled-threads.ts'
+
+useBundledThreads()
 
 async function started(work: () => Promise<unknown>, options?: BackendOptions) {
   const cluster = await startTestCluster({ settings: { quotaBackendBytes: 8 * 1024 * 1024 } })

@@ -8,9 +8,10 @@ import { promisify } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { configOf } from '../../../../member/src/sdk/embed/member-settings.ts'
 import { startMember } from '../../../../member/src/sdk/index.ts'
+import { BUNDLED_LIBRARY } from '../../../support/bundled-member.ts'
+import { COMPILE_CACHE } from '../../../support/quick-node.ts'
 import { settingsOf } from './support/embedded.ts'
 
-const LIBRARY = new URL('../../../../member/src/sdk/index.ts', import.meta.url).href
 const COUNT = `console.log((await cluster.kv.increment('count')).value); await cluster.close()`
 
 /** `run` rejects unless the program exits with 0. */
@@ -20,12 +21,12 @@ async function project() {
   const run = async (body: string, env: Record<string, string> = {}, more: object = {}) => {
     const options = JSON.stringify({ clientUrl, peerUrl, apiAddr, ...more })
     const head = `import { setTimeout as sleep } from 'node:timers/promises'
-      import { openCluster } from '${LIBRARY}'
+      import { openCluster } from '${BUNDLED_LIBRARY}'
       const cluster = await openCluster(${options})\n`
     writeFileSync(join(cwd, 'main.mjs'), head + body)
     const { stdout, stderr } = await promisify(execFile)(process.execPath, ['main.mjs'], {
       cwd,
-      env,
+      env: { ...env, NODE_COMPILE_CACHE: COMPILE_CACHE },
       timeout: 60_000,
     })
     return { out: stdout.trim(), warnings: stderr.match(/(?<=RaftbaseWarning: ).*/g) ?? [] }

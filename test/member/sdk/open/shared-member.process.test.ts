@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { EmbeddedMember } from '../../../../member/src/sdk/embed/member.ts'
 import { type MemberOptions, openCluster } from '../../../../member/src/sdk/index.ts'
+import { BUNDLED_LIBRARY } from '../../../support/bundled-member.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { settingsOf } from '../embed/support/embedded.ts'
 import type { Report } from './support/worker.ts'
@@ -26,7 +27,8 @@ async function open(settings: MemberOptions): Promise<EmbeddedMember> {
 
 function fork(settings: MemberOptions, ending = 'default') {
   primary.setupPrimary({ exec: join(import.meta.dirname, 'support/worker.ts'), execArgv: [] })
-  const child = primary.fork({ SETTINGS: JSON.stringify(settings), ENDING: ending }).process
+  const env = { LIBRARY: BUNDLED_LIBRARY, SETTINGS: JSON.stringify(settings), ENDING: ending }
+  const child = primary.fork(env).process
   const seen: Record<Report[0], Report[1][]> = { counted: [], watched: [], heard: [], failed: [] }
   child.on('message', ([kind, value]: Report) => seen[kind].push(value))
   const exited = once(child, 'exit')

@@ -5,7 +5,10 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { type Cluster, connect } from '../../../../member/src/sdk/index.ts'
 import { reservePorts } from '../../../../member/src/sdk/testing/ports.ts'
 import { startTestCluster, type TestCluster } from '../../../../member/src/sdk/testing/testing.ts'
+import { useBundledThreads } from '../../../support/bundled-threads.ts'
 import { ALARMS, HOUR_MS } from './alarms.ts'
+
+useBundledThreads()
 
 const START = new Date('2020-01-01T00:30:00Z')
 

@@ -9,11 +9,14 @@ import {
   type MemberOptions,
   startMember,
 } from '../../../../../member/src/sdk/index.ts'
+import { useBundledThreads } from '../../../../support/bundled-threads.ts'
 import { freePorts } from '../../../../support/free-ports.ts'
 
 export type Started = readonly [EmbeddedMember, ...EmbeddedMember[]]
 
 const DIRECTORY_PREFIX = join(tmpdir(), 'raftbase-embedded-')
+
+useBundledThreads()
 
 /** Returns the settings for the members of one cluster. */
 export async function settingsOf(count: number): Promise<readonly MemberOptions[]> {

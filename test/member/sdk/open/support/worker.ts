@@ -1,11 +1,12 @@
 // A worker of node:cluster that counts without pause while it holds a lock, watches and subscribes.
 // It reports every outcome to its primary. ENDING says what it does on SIGINT.
 
-import { openCluster } from '../../../../../member/src/sdk/index.ts'
+import type * as Library from '../../../../../member/src/sdk/index.ts'
 
 export type Report = readonly ['counted' | 'watched' | 'heard' | 'failed', number | string]
 
-const { SETTINGS = '', ENDING } = process.env
+const { LIBRARY = '', SETTINGS = '', ENDING } = process.env
+const { openCluster } = (await import(LIBRARY)) as typeof Library
 const cluster = await openCluster(JSON.parse(SETTINGS))
 const stopping = new AbortController()
 const report = (...message: Report): void => void process.send!(message)
