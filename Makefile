@@ -38,6 +38,10 @@ CLIENTS := node_modules/.cache/raftbase-clients
 OLDEST_KUBERNETES := $(shell sed -n 's/^kubeVersion: ">=\(1\.[0-9]*\).*/\1/p' charts/raftbase-operator/Chart.yaml)
 API_SERVER_TESTS = $(shell git grep -l hasApiServer -- $(foreach folder,chart operator plugin,'test/$(folder)/*.process.test.ts') \
   ':!*/definition-upgrade.*')
+# CI repeats only those in which the server validates our CRDs, policies and objects.
+VALIDATION_TESTS := $(addsuffix .process.test.ts,test/chart/installed test/operator/crd test/operator/real-loop test/operator/backup/real-api)
+# TITLES=all also runs the tests whose titles say [nightly].
+TITLE_FILTER := $(if $(filter all,$(TITLES)),--testNamePattern=.)
 
 # Invalid arguments of `make run` are refused before anything is installed or started.
 ifneq ($(filter run,$(MAKECMDGOALS)),)
@@ -108,27 +112,27 @@ build: $(INSTALLED) ## write the member's bundle and the compiled operator to di
 
 .PHONY: test
 test: $(INSTALLED) $(OTHER_NODE) ## unit tests, fixed simulator seeds and a real cluster; TESTS="NAME ..." picks files, integration tests too
-	@vitest run $(or $(TESTS),--project unit --project isolated --project smoke)
+	@vitest run $(TITLE_FILTER) $(or $(TESTS),--project unit --project isolated --project smoke)
 
 .PHONY: test-integration
 test-integration: $(INSTALLED) $(OTHER_NODE) ## real processes: etcd's API, faults, commands, the operator, the chart
-	@vitest run --project integration $(TESTS)
+	@vitest run $(TITLE_FILTER) --project integration $(TESTS)
 
 # .ci/run puts that version into this directory. Without it, the kube-apiserver on the PATH must be that version.
 .PHONY: test-oldest-kubernetes
 test-oldest-kubernetes: export PATH := $(CURDIR)/node_modules/.cache/oldest-kubernetes/bin:$(KUBEBUILDER_ASSETS:%=%:)$(PATH)
-test-oldest-kubernetes: $(INSTALLED) ## the tests of the operator, chart and plugin on the oldest supported API server
+test-oldest-kubernetes: $(INSTALLED) ## the CRDs, the chart and the operator's objects on the oldest supported API server
 	@kube-apiserver --version | grep -qF 'v$(OLDEST_KUBERNETES).' || \
 	  { echo 'make $@: put kube-apiserver $(OLDEST_KUBERNETES) first on the PATH' >&2; exit 1; }
-	@KUBEBUILDER_ASSETS= vitest run --project integration $(or $(TESTS),$(API_SERVER_TESTS))
+	@KUBEBUILDER_ASSETS= vitest run $(TITLE_FILTER) --project integration $(or $(TESTS),$(VALIDATION_TESTS))
 
 .PHONY: test-sim
 test-sim: ## more fixed simulator seeds
-	@$(MAKE) sim FROM=1 SECONDS=5000
+	@$(MAKE) sim FROM=1 SECONDS=2000
 
 .PHONY: test-package
 test-package: package $(OTHER_NODE) ## the npm package, installed in an empty folder; NODE=26 as for the others
-	@RAFTBASE_TEST_TARBALL=$(abspath $(DIST))/raftbase-$(VERSION).tgz vitest run --project package
+	@RAFTBASE_TEST_TARBALL=$(abspath $(DIST))/raftbase-$(VERSION).tgz vitest run $(TITLE_FILTER) --project package $(TESTS)
 
 # .ci/run and GitHub's workflows both ask for these two lists. Each target also has a row in .github/targets.json.
 .PHONY: list-ci list-nightly
@@ -139,7 +143,7 @@ list-nightly: ## name the parts of test-nightly, each a target
 	@echo $(NIGHTLY)
 
 NIGHTLY_PROJECTS := $(addprefix nightly-,latency faults failpoints crash-points mutants etcd clients node-http2 h2spec hosts guides release memory application soak)
-NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-bench nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-oldest-kubernetes nightly-containers nightly-kind
+NIGHTLY := $(NIGHTLY_PROJECTS) nightly-seeds nightly-bench nightly-node-26 nightly-oldest-node nightly-npm nightly-oldest-helm nightly-oldest-api-server nightly-oldest-kubernetes nightly-containers nightly-kind
 
 .PHONY: test-nightly $(NIGHTLY)
 test-nightly: ## everything long or timed, for hours; make nightly-PART runs one part
@@ -155,6 +159,7 @@ nightly-hosts: package
 nightly-hosts: export RAFTBASE_TEST_TARBALL = $(abspath $(DIST))/raftbase-$(VERSION).tgz
 
 nightly-seeds:
+	@$(MAKE) sim FROM=1 SECONDS=5000
 	@$(MAKE) sim HOURS=0.2
 	@$(MAKE) sim HOURS=0.05 LIMITS=$$(date +%s)
 	@SEED=$$(date +%s) SEEDS=100 vitest run test/transport-sim
@@ -166,17 +171,17 @@ nightly-bench: bundle
 	@$(LOCKED_NODE) test/bench/compare/main.ts --only=app --pairs=1 --seconds=1 --scale=0.1
 
 nightly-node-26:
-	@$(MAKE) --keep-going --jobs=1 test test-integration test-package NODE=26
+	@$(MAKE) --keep-going --jobs=1 test test-integration test-package NODE=26 TITLES=all
 
 nightly-oldest-node:
-	@$(MAKE) --keep-going --jobs=1 test test-package NODE=24.0.0
+	@$(MAKE) --keep-going --jobs=1 test test-package NODE=24.0.0 TITLES=all
 
 # The oldest and the newest npm each install a fresh clone of HEAD, build its package and install that.
 nightly-npm: $(INSTALLED)
 	@staged=$$(mktemp -d) && trap 'rm -rf "$$staged"' EXIT && for version in 10.0.0 12; do \
 	  npm install --prefix "$$staged/npm-$$version" --loglevel=error --no-audit --no-fund npm@$$version >/dev/null && \
 	  git clone --quiet . "$$staged/$$version" && \
-	  PATH="$$staged/npm-$$version/node_modules/.bin:$$PATH" make -C "$$staged/$$version" test-package || exit; \
+	  PATH="$$staged/npm-$$version/node_modules/.bin:$$PATH" make -C "$$staged/$$version" test-package TITLES=all || exit; \
 	done
 
 # .ci/run puts Helm 3.17 into this directory. Without it, the helm on the PATH must be that version.
@@ -184,7 +189,10 @@ nightly-oldest-helm: export PATH := $(CURDIR)/node_modules/.cache/oldest-helm/bi
 nightly-oldest-helm: $(INSTALLED)
 	@helm version --short | grep -q '^v3\.17\b' || { echo 'make $@: put Helm 3.17 first on the PATH' >&2; exit 1; }
 	@$(MAKE) chart
-	@KUBEBUILDER_ASSETS= vitest run --project integration test/chart/
+	@KUBEBUILDER_ASSETS= vitest run --project integration --testNamePattern=. test/chart/
+
+nightly-oldest-api-server:
+	@SEEDS=5 $(MAKE) test-oldest-kubernetes TITLES=all TESTS='$(API_SERVER_TESTS)'
 
 nightly-oldest-kubernetes:
 	@E2E_KUBERNETES=$(OLDEST_KUBERNETES) E2E_KIND_IMAGE=kindest/node:v$(OLDEST_KUBERNETES).13 \

@@ -14,6 +14,7 @@ import {
   PACKAGE,
   project,
   SMOKE,
+  WITHOUT_NIGHTLY_MARK,
 } from './test/support/tiers.ts'
 
 const setupFiles = ['test/support/no-processes.ts']
@@ -22,6 +23,8 @@ export default defineConfig({
   test: {
     ...resultReporters(),
     globalSetup: GLOBAL_SETUP,
+    // A pattern on the command line replaces this one.
+    testNamePattern: WITHOUT_NIGHTLY_MARK,
     // With a cache, the order of the files would depend on the run before.
     cache: false,
     projects: [

@@ -376,7 +376,7 @@ describe.skipIf(CHROMIUM === undefined)('the console', () => {
     expect(String(await stored('proxied'))).toBe('after')
   })
 
-  test('the page shows a failover, a lost majority and the loss of its own member, and recovers by itself', async () => {
+  test('the page shows a failover, a lost majority and the loss of its own member, and recovers by itself [nightly]', async () => {
     const [first, serving] = [await leader(), await follower()]
     const third = cluster.members.find((member) => member !== first && member !== serving)!
     const page = await openPage(browser, `${serving.api}/console/`)

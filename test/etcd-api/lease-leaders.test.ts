@@ -113,7 +113,7 @@ onCluster({ raftbase: [...FLAGS, '--compact-at-quota=false'], etcd: FLAGS }, (ru
     expect(await client.timeToLive(ID)).toMatchObject({ TTL: -1n })
   })
 
-  test('a lease survives a restart of all members, and gets its full TTL', async () => {
+  test('a lease survives a restart of all members, and gets its full TTL [nightly]', async () => {
     const { followers } = await running.settled()
     const { ID: long } = await running.client(followers[0]!).grant({ TTL: 100n })
     const ID = await leasedKey(running.client(followers[0]!))
@@ -128,7 +128,7 @@ onCluster({ raftbase: [...FLAGS, '--compact-at-quota=false'], etcd: FLAGS }, (ru
     await untilGone(again)
   })
 
-  test('many leases that expire together after a leader change all end, and none early', async () => {
+  test('many leases that expire together after a leader change all end, and none early [nightly]', async () => {
     const { leader, followers } = await running.settled()
     const client = running.client(leader)
     const stream = client.keepAlive()

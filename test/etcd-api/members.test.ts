@@ -189,7 +189,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
   })
 
   const withEtcdctl = { ...options, skip: !hasPrograms('etcdctl member', 'etcdctl') }
-  test('a member joins with what etcdctl prints', withEtcdctl, async (context) => {
+  test('a member joins with what etcdctl prints [nightly]', withEtcdctl, async (context) => {
     const { cluster, machines } = await create(SYSTEM, context)
     const [m1, m2, m3, m4, m5] = machines
     const add = async (machine: Machine, more: string): Promise<string> => {
@@ -239,7 +239,7 @@ describe(`on ${SYSTEM}`, { concurrent: true }, () => {
 })
 
 describe('raftbase alone', { concurrent: true, timeout: SCENARIO_MS }, () => {
-  test('an added voter is promoted by the next leader, however its join is interrupted, but cannot rejoin with a blank disk', async (context) => {
+  test('an added voter is promoted by the next leader, however its join is interrupted, but cannot rejoin with a blank disk [nightly]', async (context) => {
     const { cluster, machines } = await create('raftbase', context)
     const [m1, m2, m3, m4] = machines
     const initialMembers = [m1, m2, m3]

@@ -57,7 +57,7 @@ test('initial members wait until their records agree, and need none once they ha
   expect(members.map(({ name }) => String(name)).toSorted()).toEqual(['a', 'b', 'c'])
 })
 
-test('a majority does not bootstrap while a listed member is silent, because that one may have started alone', {
+test('a majority does not bootstrap while a listed member is silent, because that one may have started alone [nightly]', {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')
@@ -74,7 +74,7 @@ test('a majority does not bootstrap while a listed member is silent, because tha
   await Promise.all([first, second].map((member) => member.prints(READY)))
 })
 
-test('a member that was restored alone does not serve beside the others in DNS', {
+test('a member that was restored alone does not serve beside the others in DNS [nightly]', {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')

@@ -32,7 +32,7 @@ test("a restore after the removal of member/ starts under the unit's name", {
   expect(await a.get()).toBe('saved')
 })
 
-test('a member that was restored alone starts with a list of several only if forced', {
+test('a member that was restored alone starts with a list of several only if forced [nightly]', {
   timeout: TEST_MS,
 }, async () => {
   const machine = new Machine('raftbase')

@@ -172,7 +172,7 @@ onProgram((kind) => {
     expect(await byCertificate.try('Auth/UserList')).toBe(USER_EMPTY)
   })
 
-  test('kubeadm starts one member, joins a second, probes both, and removes it', async () => {
+  test('kubeadm starts one member, joins a second, probes both, and removes it [nightly]', async () => {
     const machine = new Machine(kind)
     const tls = writeCertificates(machine)
     const [one, two] = [await freeUrls('https'), await freeUrls('https')]

@@ -14,7 +14,7 @@ import { DEADLINE_MS, eventually } from '../support/eventually.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { IS_NIGHTLY, SEED } from '../support/nightly.ts'
 
-const KILLS = IS_NIGHTLY ? 100 : 3
+const KILLS = IS_NIGHTLY ? 100 : 2
 const JOBS_PER_ROUND = 20
 const MAIN = join(import.meta.dirname, '../../examples/job-queue/main.ts')
 const PRELOAD = new URL('from-sources.ts', import.meta.url).href

@@ -116,7 +116,7 @@ test('F44: the CA, certificates and keys are rotated under load without a lost r
   )
 })
 
-test('F44: a member with an invalid certificate is refused, logs why, and recovers with a valid one without a restart', async () => {
+test('F44: a member with an invalid certificate is refused, logs why, and recovers with a valid one without a restart [nightly]', async () => {
   const ca = testCa()
   const as = tls([ca], leaf(ca, { hosts: [], usages: ['client'] }))
   const good = leaf(ca)

@@ -150,7 +150,7 @@ test.runIf(CAN_RUN)(
 )
 
 test.runIf(CAN_RUN)(
-  'deadlines that pass while all disks are full take effect, and refused increments do not count (F27)',
+  'deadlines that pass while all disks are full take effect, and refused increments do not count (F27) [nightly]',
   async () => {
     cluster.startAll()
     const leader = await cluster.agreedLeader()

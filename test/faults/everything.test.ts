@@ -21,7 +21,7 @@ console.log(`replay with SEED=${SEED}`)
 
 const BASE = {
   flags: ['-snapshot-log-bytes=65536'],
-  load: { workers: 8, keys: 4, valueBytes: 600, timeoutMs: 2000 },
+  load: { workers: 8, keys: 4, valueBytes: 600, timeoutMs: 2000, roundMs: 2 },
 } as const
 
 const configured = (member: MemberProcess) => ({

@@ -154,7 +154,7 @@ const FIRST_START: readonly FailpointName[] = [
   'walAfterFlush',
 ]
 
-test('a member killed at any step of its first start completes it the next time (F10)', async () => {
+test('a member killed at any step of its first start completes it the next time (F10) [nightly]', async () => {
   const cluster = await ProcessCluster.create(FIRST_START.length)
   try {
     for (const [i, name] of FIRST_START.entries()) {
@@ -220,7 +220,7 @@ test('one of three members killed at any step of its first start joins the same 
   console.log(`F10: one of three ended at, and came back as itself: ${steps.join(' ')}`)
 })
 
-test('a member that hits its memory limit while it applies is back within 5 s (F11)', async () => {
+test('a member that hits its memory limit while it applies is back within 5 s (F11) [nightly]', async () => {
   const environment = { RAFTBASE_FAILPOINTS: '', NODE_OPTIONS: '--max-old-space-size=96' }
   await FaultRun.scenario('F11', { members: 3, environment }, async (run) => {
     for (const role of ['follower', 'leader'] as const) {

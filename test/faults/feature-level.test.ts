@@ -66,7 +66,7 @@ async function finalize({ api }: MemberProcess, body: object): Promise<object> {
   return { status: response.status, ...((await response.json()) as object) }
 }
 
-test('the feature level is raised once all members support it, and then the older version refuses its data (F55)', async () => {
+test('the feature level is raised once all members support it, and then the older version refuses its data (F55) [nightly]', async () => {
   await FaultRun.scenario('F55', { members: 3, environment, program }, async (run) => {
     const [n1, n2, n3] = run.members as [MemberProcess, MemberProcess, MemberProcess]
     if (IS_NIGHTLY) {

@@ -31,7 +31,7 @@ async function compact(member: MemberProcess, revision: number): Promise<Answer>
 /** The points at which a member exits: after the first step, and after a later one. */
 const PLACES = ['compactionStep=exit', 'compactionStep=exit@4'] as const
 
-test('a member that exits in the middle of a compaction loses no key and resurrects none (F35)', async () => {
+test('a member that exits in the middle of a compaction loses no key and resurrects none (F35) [nightly]', async () => {
   const options = {
     members: 3,
     flags: ['-snapshot-log-bytes=262144'],

@@ -62,7 +62,7 @@ function peerUrl(member: MemberProcess): string {
   return `http://127.0.0.1:${member.peerPort}`
 }
 
-test('one member grows to three, and each keeps its identity across a restart', async () => {
+test('one member grows to three, and each keeps its identity across a restart [nightly]', async () => {
   const c = (cluster = await ProcessCluster.create(3))
   const [n1, n2, n3] = c.members as [MemberProcess, MemberProcess, MemberProcess]
   const alone = c.flags(n1).filter((flag) => !flag.startsWith('-initial-cluster='))

@@ -49,7 +49,7 @@ async function disturb(run: FaultRun, users: KubernetesUsers): Promise<void> {
 }
 
 test.runIf(CAN_RUN)(
-  'Kubernetes loses no object, misses no event and lists nothing stale while leaders fail, and then compacts',
+  'Kubernetes loses no object, misses no event and lists nothing stale while leaders fail, and then compacts [nightly]',
   async () => {
     await FaultRun.scenario('Kubernetes', { members: 3 }, (run) =>
       run.paused(async () => {

@@ -58,7 +58,7 @@ async function expectExclusion(
 }
 
 test.skipIf(!hasPrograms('locks beside etcdctl', 'etcdctl'))(
-  'a name excludes programs of 0.3.0 and etcdctl in both directions, on old and new members',
+  'a name excludes programs of 0.3.0 and etcdctl in both directions, on old and new members [nightly]',
   async ({ skip }) => {
     const released = (await checkOutRelease('0.3.0')) ?? skip('the release is not in this clone')
     onTestFinished(() => released.remove())

@@ -72,7 +72,7 @@ function ended(run: FaultRun, member: MemberProcess): Promise<true> {
   )
 }
 
-test('a learner is added under load, killed while it catches up, and promoted only when it has (F50)', async () => {
+test('a learner is added under load, killed while it catches up, and promoted only when it has (F50) [nightly]', async () => {
   const load = { workers: 3, valueBytes: 20_000, keys: 20 }
   const flags = ['-snapshot-log-bytes=1048576']
   await FaultRun.scenario('F50', { members: 3, spares: 1, flags, load }, async (run) => {
@@ -157,7 +157,7 @@ test('a member that is removed while cut off campaigns in vain, and learns of it
   })
 })
 
-test('a removed member cannot return with its old data, but its name can under a new ID (F52)', async () => {
+test('a removed member cannot return with its old data, but its name can under a new ID (F52) [nightly]', async () => {
   await FaultRun.scenario('F52', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     const [gone] = run.others(leader) as [MemberProcess]
@@ -188,7 +188,7 @@ test('a removed member cannot return with its old data, but its name can under a
   })
 })
 
-test('a concurrent change and one that would lose the majority are refused, with the safe order (F53)', async () => {
+test('a concurrent change and one that would lose the majority are refused, with the safe order (F53) [nightly]', async () => {
   await FaultRun.scenario('F53', { members: 3, spares: 1 }, async (run) => {
     const leader = await run.leader(run.members)
     const [a, b] = run.others(leader) as [MemberProcess, MemberProcess]
@@ -229,7 +229,7 @@ test('a concurrent change and one that would lose the majority are refused, with
   })
 })
 
-test('a member that was down while the leader joined follows that leader when it returns (guarantee 6)', async () => {
+test('a member that was down while the leader joined follows that leader when it returns (guarantee 6) [nightly]', async () => {
   await FaultRun.scenario('joined leader', { members: 3, spares: 1 }, async (run) => {
     const leader = await run.leader(run.members)
     const [away, other] = run.others(leader) as [MemberProcess, MemberProcess]

@@ -83,7 +83,7 @@ function masked(text: string): string {
 }
 
 test.runIf(canRunDocument('the commands of docs/operations.md'))(
-  'the guides to operating, backing up and restoring by hand work as written',
+  'the guides to operating, backing up and restoring by hand work as written [nightly]',
   async () => {
     const tutorial = await readFile(join(ROOT, 'docs/tutorial-local.md'), 'utf8')
     const document = await readFile(join(ROOT, 'docs/operations.md'), 'utf8')

@@ -89,7 +89,7 @@ async function expectHandover(first: ReturnType<typeof connect>, second: typeof 
   expect(await second.instances()).toEqual([await jobs.ownerOf('a')])
 }
 
-test('partitions work on a member of 0.3.0 that allows few operations in a transaction', async ({
+test('partitions work on a member of 0.3.0 that allows few operations in a transaction [nightly]', async ({
   skip,
 }) => {
   const released = (await checkOutRelease('0.3.0')) ?? skip('the release is not in this clone')

@@ -42,7 +42,7 @@ function expectNoRequestLost(run: FaultRun): void {
   run.limit('requests refused for overload', failed.length, { max: 0 })
 }
 
-test('a follower that is killed, or stopped and continued, is not noticed by clients (F2)', async () => {
+test('a follower that is killed, or stopped and continued, is not noticed by clients (F2) [nightly]', async () => {
   await FaultRun.scenario('F2', { members: 3 }, async (run) => {
     const leader = await run.leader()
     const [follower] = run.others(leader) as [MemberProcess]
@@ -147,7 +147,7 @@ test('a leader frozen for five election timeouts is replaced, and notices when i
   })
 })
 
-test('a leader whose event loop is blocked for two seconds is replaced once at most (F7)', async () => {
+test('a leader whose event loop is blocked for two seconds is replaced once at most (F7) [nightly]', async () => {
   const environment = { RAFTBASE_FAILPOINTS: '' }
   await FaultRun.scenario('F7', { members: 3, environment }, async (run) => {
     const leader = await run.leader()
@@ -168,7 +168,7 @@ test('a leader whose event loop is blocked for two seconds is replaced once at m
   })
 })
 
-test('requests in flight through every member when the leader dies end soon and with accurate outcomes (F8)', async () => {
+test('requests in flight through every member when the leader dies end soon and with accurate outcomes (F8) [nightly]', async () => {
   const load = { workers: 24, roundMs: 0 }
   await FaultRun.scenario('F8', { members: 3, load }, async (run) => {
     await run.inMostRounds(async () => {

@@ -115,7 +115,7 @@ test('a lost disk is replaced in one change under load, and every acknowledged w
   expect([reused.status, reused.body.code]).toEqual([409, 'MEMBERSHIP_CONFLICT'])
 })
 
-test('a removed member parks behind a tombstone, and the others continue (F52)', async () => {
+test('a removed member parks behind a tombstone, and the others continue (F52) [nightly]', async () => {
   const operated = await OperatedCluster.create(3)
   cluster = operated.cluster
   const c = operated.cluster

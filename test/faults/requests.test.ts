@@ -112,7 +112,7 @@ describe('a value', () => {
   })
 })
 
-describe('members that allow the largest possible request', { timeout: 240_000 }, () => {
+describe('members that allow the largest possible request [nightly]', { timeout: 240_000 }, () => {
   const LARGEST_BYTES = 16 * 1024 * 1024
   let large: ProcessCluster
 

@@ -131,7 +131,7 @@ test('a cluster restored beside the running old one, with its token and names, i
   expect(victim.output).toContain('begins with a restored snapshot')
 })
 
-test('a restored member that is pointed at the old members is refused by them, and refuses them (F54)', async () => {
+test('a restored member that is pointed at the old members is refused by them, and refuses them (F54) [nightly]', async () => {
   const old = await made(3)
   old.startAll()
   const leader = await old.agreedLeader()
@@ -163,7 +163,7 @@ test('a restored member that is pointed at the old members is refused by them, a
   expect(status['leader']).toBe(undefined)
 })
 
-test('blank members beside a restored one exit with the reason instead of serving an empty store (F54)', async () => {
+test('blank members beside a restored one exit with the reason instead of serving an empty store (F54) [nightly]', async () => {
   const source = await made(1)
   source.startAll()
   const member = await source.agreedLeader()
@@ -235,7 +235,7 @@ async function copyLeft(directory: string, copy: string): Promise<string> {
   return isNamed ? 'the file' : names.length > 0 ? 'a part' : 'nothing'
 }
 
-test('kill -9 in the middle of a restore leaves nothing, all, or what the same command completes (F54)', async () => {
+test('kill -9 in the middle of a restore leaves nothing, all, or what the same command completes (F54) [nightly]', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'raftbase-kill-'))
   const { file, member } = await largeSnapshot(directory)
   const [peer, api, client] = (await freePorts(3)) as [number, number, number]

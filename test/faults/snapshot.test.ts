@@ -25,7 +25,7 @@ const SAVES = 3
 /** The limit for the gap between writes that nothing delays. */
 const GAP_MS = 50
 
-test('a follower that was down longer than the log lasts catches up from a snapshot, and restarts from it', async () => {
+test('a follower that was down longer than the log lasts catches up from a snapshot, and restarts from it [nightly]', async () => {
   cluster = await ProcessCluster.create(3, ['-snapshot-log-bytes=1048576'])
   const c = cluster
   c.startAll()

@@ -142,7 +142,7 @@ function fatalError(output: string): { readonly code?: string; readonly details?
   return err
 }
 
-test('a leader whose disk was rolled back learns of it from its former followers, and exits (F29)', async () => {
+test('a leader whose disk was rolled back learns of it from its former followers, and exits (F29) [nightly]', async () => {
   cluster = await ProcessCluster.create(3)
   const c = cluster
   c.startAll()
@@ -167,7 +167,7 @@ test('a leader whose disk was rolled back learns of it from its former followers
   expect(old.output).toContain('holds less than this member has acknowledged')
 })
 
-test('without a membership file, a damaged member exits with the location of the damage and changes nothing (F25)', async () => {
+test('without a membership file, a damaged member exits with the location of the damage and changes nothing (F25) [nightly]', async () => {
   cluster = await ProcessCluster.create(1, ['-snapshot-log-bytes=65536'])
   const c = cluster
   const member = c.members[0]!
@@ -209,7 +209,7 @@ test('without a membership file, a damaged member exits with the location of the
   expect(await (await fetch(`${member.api}/v1/kv/k`)).text()).toBe('v')
 })
 
-test('a mistyped initial cluster is refused before anything starts, all problems together', async () => {
+test('a mistyped initial cluster is refused before anything starts, all problems together [nightly]', async () => {
   cluster = await ProcessCluster.create(1)
   const c = cluster
   const member = c.members[0]!

@@ -219,7 +219,7 @@ describe.runIf(CAN_RUN)('users of real members', () => {
   })
 
   test(
-    'initial members that wait in a wrong DNS domain form a cluster once it is corrected',
+    'initial members that wait in a wrong DNS domain form a cluster once it is corrected [nightly]',
     TOGETHER,
     async (context) => {
       const tls = { peer: { source: 'SelfManaged' }, client: { source: 'SelfManaged' } }
@@ -235,7 +235,7 @@ describe.runIf(CAN_RUN)('users of real members', () => {
   )
 
   test(
-    'without client certificates a cluster with auth grows, replaces a member, and rolls out',
+    'without client certificates a cluster with auth grows, replaces a member, and rolls out [nightly]',
     TOGETHER,
     async (context) => {
       const tls = { client: { source: 'SelfManaged', mode: 'Server' } }

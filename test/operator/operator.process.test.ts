@@ -190,7 +190,7 @@ describe('two operators (F56)', () => {
 
 describe('one operator (F56)', () => {
   test(
-    'the operator waits for an absent API server, is live but not ready, and logs what it waits for',
+    'the operator waits for an absent API server, is live but not ready, and logs what it waits for [nightly]',
     async () => {
       const { port, store } = server
       await server.stop()
@@ -229,7 +229,7 @@ describe('one operator (F56)', () => {
   )
 
   test(
-    'the operator survives an API server that is slow and fails at random',
+    'the operator survives an API server that is slow and fails at random [nightly]',
     async () => {
       const one = start('one')
       await eventually('one leads', () => one.isLeading)

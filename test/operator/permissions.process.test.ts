@@ -227,7 +227,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   })
 
   test(
-    'an operator that starts before its CRD exists waits, logs that once, and then continues',
+    'an operator that starts before its CRD exists waits, logs that once, and then continues [nightly]',
     async () => {
       const process = new OperatorProcess({ name: 'early', kubeconfig: server.kubeconfig })
       processes.push(process)
@@ -326,7 +326,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   )
 
   test(
-    "cert-manager and the Prometheus operator are used once installed, and cert-manager's CA signs the certificates",
+    "cert-manager and the Prometheus operator are used once installed, and cert-manager's CA signs the certificates [nightly]",
     async () => {
       await install(['rbac.certManager=true', 'rbac.monitoring=true'])
       const process = await startAsAccount('signed', [])
@@ -398,7 +398,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   )
 
   test(
-    'user-provided certificates are used once they are valid',
+    'user-provided certificates are used once they are valid [nightly]',
     async () => {
       await install([])
       const process = await startAsAccount('given', [])
@@ -438,7 +438,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
   )
 
   test(
-    'without permission for Secrets, a RaftCluster with TLS reports that, and others are served (X17)',
+    'without permission for Secrets, a RaftCluster with TLS reports that, and others are served (X17) [nightly]',
     async () => {
       await install(['rbac.secrets.enabled=false'])
       const process = await startAsAccount('closed', [])

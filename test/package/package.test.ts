@@ -122,7 +122,7 @@ describe('the npm package', () => {
   // This tests the last commit, not the working tree, because npm clones and compiles the
   // repository.
   test.skipIf(!existsSync(join(ROOT, '.git')))(
-    'is the same when it is installed from git',
+    'is the same when it is installed from git [nightly]',
     () => {
       const cwd = mkdtempSync(join(tmpdir(), 'raftbase-from-git-'))
       onTestFinished(() => rmSync(cwd, { recursive: true, force: true }))

@@ -10,6 +10,8 @@ import * as leases from '../../member/src/wire/lease.gen.ts'
 import * as locks from '../../member/src/wire/lock.gen.ts'
 import type { ProgramChannel } from '../../member/src/simulator/program-channel.ts'
 import { Programs } from '../../member/src/simulator/programs.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
+import { seeds } from '../support/seeds.ts'
 
 const CLIENTS = 4
 /**
@@ -103,7 +105,7 @@ interface Tally {
   asked: number
 }
 
-test.each([1, 2, 3, 4])(
+test.each(seeds(IS_NIGHTLY ? 4 : 1))(
   'a lock has one holder, an election has one leader, and leases are reported accurately, seed %i',
   async (seed) => {
     const programs = new Programs(seed, { leases: true })

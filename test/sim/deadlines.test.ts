@@ -2,15 +2,19 @@
 
 import { expect, test } from 'vitest'
 import { planOf } from '../../member/src/simulator/plan.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import { runPlan } from './run.ts'
 import { Scenario } from './scenario.ts'
 
-test.for([2, 3])('keys expire on time and counts are exact, with seed %i', async (seed) => {
-  const plan = planOf(seed, { leases: true, operates: false, deadlines: true })
-  const { failure, counts } = await runPlan({ plan })
-  expect(failure?.what).toBeUndefined()
-  expect(Math.min(...Object.values(counts.deadlines))).toBeGreaterThan(5)
-})
+test.for(IS_NIGHTLY ? [2, 3] : [3])(
+  'keys expire on time and counts are exact, with seed %i',
+  async (seed) => {
+    const plan = planOf(seed, { leases: true, operates: false, deadlines: true })
+    const { failure, counts } = await runPlan({ plan })
+    expect(failure?.what).toBeUndefined()
+    expect(Math.min(...Object.values(counts.deadlines))).toBeGreaterThan(5)
+  },
+)
 
 test.for([3])('members evict alike and compact at their quota, with seed %i', async (seed) => {
   const forced = {

@@ -7,6 +7,8 @@ import { SeededPrng } from '../../lib/prng.ts'
 import { Cluster } from '../../member/src/sdk/cluster.ts'
 import type { Held } from '../../member/src/sdk/held-lock.ts'
 import { Programs } from '../../member/src/simulator/programs.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
+import { seeds } from '../support/seeds.ts'
 
 const PROGRAMS = 3
 const TTL_SECONDS = 2
@@ -28,7 +30,7 @@ async function increment({ kv }: Held, tally: Tally): Promise<void> {
   }
 }
 
-test.each(Array.from({ length: 4 }, (_, i) => i + 1))(
+test.each(seeds(IS_NIGHTLY ? 4 : 1))(
   'no program writes through a lock that another program holds, seed %i',
   async (seed) => {
     const programs = new Programs(seed, { leases: true })

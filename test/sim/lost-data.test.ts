@@ -4,10 +4,12 @@
 
 import { expect, test } from 'vitest'
 import type { SimMember } from '../../member/src/simulator/member.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
+import { seeds } from '../support/seeds.ts'
 import { joinAs } from './stories.ts'
 import { ELECTION_MS, Scenario } from './scenario.ts'
 
-const SEEDS = [1, 2, 3, 4, 5]
+const SEEDS = seeds(IS_NIGHTLY ? 5 : 1)
 
 /** Rolls a member's disk back by three seconds of writes. The default member is a follower. */
 async function rolledBack(scenario: Scenario, old = scenario.followers[0]!): Promise<SimMember> {

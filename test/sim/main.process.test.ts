@@ -3,6 +3,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import { QUICK_FLAGS } from '../support/quick-node.ts'
 
 const run = promisify(execFile)
@@ -21,7 +22,7 @@ function simulate(env: Readonly<Record<string, string>>): Promise<Ended> {
   )
 }
 
-test.for(['1', '2', '3'])(
+test.for(IS_NIGHTLY ? ['1', '2', '3'] : ['3'])(
   'whole clusters keep every guarantee when every limit is small (LIMITS=%s)',
   async (limits) => {
     const { code, stdout } = await simulate({

@@ -5,7 +5,7 @@ import { IS_NIGHTLY } from '../support/nightly.ts'
 import { seeds } from '../support/seeds.ts'
 import { runOrderedCalls } from './ordered-calls.ts'
 
-test.each(seeds(IS_NIGHTLY ? 60 : 4))(
+test.each(seeds(IS_NIGHTLY ? 60 : 2))(
   'calls take effect in order and once, seed %i',
   async (seed) => {
     const { checked, repeated } = await runOrderedCalls(seed)

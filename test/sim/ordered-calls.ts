@@ -1,6 +1,9 @@
 // Programs that make calls without awaiting them, in a simulated cluster with faults, behind a proxy
 // that delays requests, loses responses and repeats requests late. Each round has its own keys, and
 // its results must be those of a map that takes the calls one by one.
+//
+// A request is repeated up to 10 s late. Calls with a long timeout must end in a definite result,
+// except with even seeds, where members keep forgetting their clients.
 
 import { RaftbaseError } from '../../lib/errors.ts'
 import { SeededPrng } from '../../lib/prng.ts'

@@ -1,6 +1,9 @@
 // Checks that a faulty minority blocks nobody. Each member has an embedded program and a client that
 // began there. While the fault lasts, all but the minority's embedded programs must get locks and
 // messages within a bound, and must own the leadership, the schedule and all partitions.
+//
+// The bound is the TTL plus four election timeouts, or nine with cut links, and then 2.5 s for each
+// step.
 
 import { isTransient } from '../../member/src/client/failures.ts'
 import type { RpcClient } from '../../member/src/client/rpc-client.ts'

@@ -5,13 +5,15 @@
 import { expect, test } from 'vitest'
 import { restoreDirectory } from '../../member/src/store/node/snapshots/restore.ts'
 import { MemoryFileSystem } from '../../member/src/simulator/environment/memory-file-system.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
+import { seeds } from '../support/seeds.ts'
 import { place } from '../support/snapshot-files.ts'
 import { initialMembersOf, TOKEN } from '../../member/src/simulator/cluster.ts'
 import type { SimMember } from '../../member/src/simulator/member.ts'
 import { Scenario } from './scenario.ts'
 
 const FILE = '/backups/a.snap'
-const SEEDS = [1, 2, 3, 4, 5]
+const SEEDS = seeds(IS_NIGHTLY ? 5 : 1)
 
 /** Saves a snapshot under load, as a client of this member would. */
 async function saved(scenario: Scenario, via: SimMember): Promise<Uint8Array> {

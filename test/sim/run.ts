@@ -1,6 +1,20 @@
 // One run of the simulator. The cluster first suffers the faults of its plan under load. Then a
 // majority must make progress while the other faults remain, and finally all members must agree. No
 // acknowledged write may be lost at any point.
+//
+// One run in four ends with a strain (strains.ts). One in eight includes the archiver, whose
+// restores to sampled points must reproduce the members' state. About one in three has puts with a
+// TTL, touches and increments. Half of the leases have checkpoints, and the leader of every third
+// term writes none, as with 0.4.0.
+//
+// Beside the limits in docs/testing.md, runs have these:
+// - Members lack the immediate first election, and the heartbeat sent when a peer connects.
+// - The commit index and the revision, but not the term, may be lower after a restart.
+// - Snapshot transfers do not use the bandwidth of narrow links.
+// - Runs with narrow links do not restore to a time. If commits take seconds while two archivers
+//   run, such a restore can be refused as ambiguous.
+// - LIMITS shrinks the log kept for a lagging follower only in the safety phase. With a tiny one,
+//   steady writes would make the leader send snapshots forever.
 
 import type { Checker } from '../../member/src/simulator/checkers/checker.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'

@@ -4,10 +4,12 @@
 
 import { expect, test } from 'vitest'
 import type { SimMember } from '../../member/src/simulator/member.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
+import { seeds } from '../support/seeds.ts'
 import { cutOffAndBack, joinAs, splitWhileJoint } from './stories.ts'
 import { ELECTION_MS, Scenario, type ScenarioOptions } from './scenario.ts'
 
-const SEEDS = [1, 2, 3, 4, 5]
+const SEEDS = seeds(IS_NIGHTLY ? 5 : 1)
 
 async function expectEach(
   options: Omit<ScenarioOptions, 'seed'>,
@@ -89,7 +91,7 @@ test.each([0, 1, 2])(
   },
 )
 
-test('members that start together find a leader, a thousand times (F17)', async () => {
+test('members that start together find a leader, a thousand times (F17) [nightly]', async () => {
   const took: number[] = []
   for (let seed = 1; seed <= 1000; seed++) {
     const scenario = new Scenario({ seed, isQuiet: true })
@@ -118,7 +120,7 @@ test('a candidate with an old log cannot win; earlier entries are not counted (F
 })
 
 test('a power loss around the fsync of a vote never causes a second vote (F19)', async () => {
-  for (let seed = 1; seed <= 40; seed++) {
+  for (const seed of seeds(IS_NIGHTLY ? 40 : 10)) {
     const scenario = await Scenario.started({ seed })
     for (let round = 0; round < 4; round++) {
       scenario.leader.crash('none')
@@ -170,7 +172,7 @@ test('the cluster makes progress while a link keeps flapping (F21)', async () =>
 })
 
 test('messages that are duplicated, reordered and minutes late are ignored (F22)', async () => {
-  for (const seed of [1, 2]) {
+  for (const seed of seeds(IS_NIGHTLY ? 2 : 1)) {
     const scenario = await Scenario.started({ seed, clients: 3 })
     const { network } = scenario.cluster
     const calm = network.profile
@@ -233,7 +235,7 @@ test('a wall clock moved by an hour changes nothing (F48)', async () => {
 
 test('a power loss in any disk operation leaves no gap and no duplicate (F28, F31, F34)', async () => {
   const settings = { segmentBytes: 16 * 1024, snapshotLogBytes: 4096, tailBytesMax: () => 0 }
-  for (let seed = 1; seed <= 10; seed++) {
+  for (const seed of seeds(IS_NIGHTLY ? 10 : 2)) {
     const scenario = await Scenario.started({ seed, clients: 6, settings })
     for (let i = 1; i <= 12; i++) {
       const victim = scenario.members[i % 3]!

@@ -3,11 +3,12 @@
 
 import { expect, test } from 'vitest'
 import { planOf } from '../../member/src/simulator/plan.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import { runPlan } from './run.ts'
 import { knownSeeds } from './seeds.ts'
 
-/** These seeds take about 1,200 virtual seconds. */
-const SEEDS = Array.from({ length: 12 }, (_, i) => 1001 + i)
+/** Each seed takes about 100 virtual seconds. `make test-sim` runs more. */
+const SEEDS = Array.from({ length: IS_NIGHTLY ? 12 : 2 }, (_, i) => 1001 + i)
 
 async function mustHold(seed: number): Promise<number> {
   const { failure, virtualMs } = await runPlan({ plan: planOf(seed) })
@@ -20,7 +21,7 @@ async function mustHold(seed: number): Promise<number> {
 test('whole clusters keep every guarantee under random faults (F35, F50, F57)', async () => {
   let virtualMs = 0
   for (const seed of SEEDS) virtualMs += await mustHold(seed)
-  expect(virtualMs).toBeGreaterThan(800_000)
+  expect(virtualMs).toBeGreaterThan(SEEDS.length * 66_000)
 })
 
 test.for(knownSeeds())('seed $seed passes, which tests whether $mistake', async ({ seed }) => {
@@ -28,7 +29,7 @@ test.for(knownSeeds())('seed $seed passes, which tests whether $mistake', async 
 })
 
 test('the same seed gives the same trace, byte for byte', async () => {
-  for (const seed of [6, 1005]) {
+  for (const seed of IS_NIGHTLY ? [6, 1005] : [6]) {
     const [one, other] = [
       await runPlan({ plan: planOf(seed), traceLevel: 'all' }),
       await runPlan({ plan: planOf(seed), traceLevel: 'all' }),

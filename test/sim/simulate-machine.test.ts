@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import type { MachineDefinition } from '../../member/src/sdk/machine/definition.ts'
 import { simulateMachine } from '../../member/src/simulator/simulate-machine.ts'
 import { IS_NIGHTLY, SEED } from '../support/nightly.ts'
+import { seeds } from '../support/seeds.ts'
 
 interface Account {
   balance: number
@@ -27,7 +28,7 @@ function check({ balance }: Account): void {
   if (balance < 0) throw new Error('more was taken than there is')
 }
 
-test.each(Array.from({ length: 4 }, (_, i) => i + 1))(
+test.each(seeds(IS_NIGHTLY ? 4 : 1))(
   'every program reaches the same account balance, seed %i',
   async (seed) => {
     const report = await simulateMachine(ACCOUNT, { seed, command, check })

@@ -3,6 +3,8 @@
 
 import { expect, test } from 'vitest'
 import { planOf, STRAINS } from '../../member/src/simulator/plan.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
+import { seeds } from '../support/seeds.ts'
 import { runPlan } from './run.ts'
 import { ELECTION_MS, Scenario } from './scenario.ts'
 import { demandProgressUnder } from './strains.ts'
@@ -10,7 +12,7 @@ import { demandProgressUnder } from './strains.ts'
 const CASES = STRAINS.flatMap((strain) => [3, 5].map((members) => ({ strain, members })))
 
 test.for(CASES)('$members members keep committing under $strain', async ({ strain, members }) => {
-  for (let seed = 1; seed <= 6; seed++) {
+  for (const seed of seeds(IS_NIGHTLY ? 6 : 2)) {
     const scenario = await Scenario.started({ seed, members })
     await scenario.pass(ELECTION_MS)
     expect(await demandProgressUnder(strain, scenario)).toBe(true)

@@ -1,6 +1,10 @@
 // The last liveness check of a run: a cluster that has converged meets one condition under which a
 // majority can still commit, and must do so. The conditions are a burst of large writes on narrow
 // links, and a slow disk in a bare majority.
+//
+// The leader must stay through `burst`, which lasts four election timeouts, and through
+// `slowLeader`, in which its fsync outlasts the election timeout. In `slowSurvivor` it crashes, and
+// a bare majority that includes such a disk must replace it.
 
 import type { Prng } from '../../lib/prng.ts'
 import { CheckFailure } from '../../member/src/simulator/checkers/checker.ts'

@@ -22,6 +22,8 @@ export const INTEGRATION = [
 export const PACKAGE = ['test/package/**/*.test.ts']
 export const E2E = ['test/e2e/**/*.test.ts']
 export const NIGHTLY = ['test/**/*.nightly.test.ts']
+/** This matches the titles that CI runs. The nightly projects have no such filter. */
+export const WITHOUT_NIGHTLY_MARK = /^(?!.*\[nightly\])/s
 
 export const GLOBAL_SETUP = ['test/support/global-setup.ts']
 

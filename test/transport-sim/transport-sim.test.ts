@@ -2,6 +2,7 @@
 // that all are reached many times.
 
 import { expect, test } from 'vitest'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import { type RunResult, runSeed } from './run.ts'
 import { ARE_SEEDS_CHOSEN, seeds } from '../support/seeds.ts'
 
@@ -19,7 +20,7 @@ async function mustHold(seed: number): Promise<RunResult> {
 test('members reach each other again after any fault, and each message arrives once, in order (F21, F23, F38, F39)', {
   timeout: ARE_SEEDS_CHOSEN ? 0 : 180_000,
 }, async () => {
-  for (const seed of seeds(8)) {
+  for (const seed of seeds(IS_NIGHTLY ? 8 : 2)) {
     const { counts } = await mustHold(seed)
     // Queues were full, and some snapshots succeeded while others were aborted.
     expect(counts.refused).toBeGreaterThan(0)

@@ -84,7 +84,8 @@ async function prepare(current: boolean, undo: Undo[]): Promise<void> {
   const { memberImage, nextMemberImage, brokenMemberImage } = RUN
   const { operatorImage, nextOperatorImage, olderOperatorImage } = RUN
   const members = [memberImage, nextMemberImage, brokenMemberImage]
-  const operators = [operatorImage, nextOperatorImage, olderOperatorImage]
+  const operators = [operatorImage, nextOperatorImage]
+  if (runsAtNight('operator-reinstalled')) operators.push(olderOperatorImage)
   const applications = needsJobQueue() ? Object.values(JOB_QUEUE_IMAGES) : []
   const chat = needsChat() ? ['raftbase/chat:dev'] : []
   const previous = runsAtNight('released') ? Object.values(PREVIOUS.images) : []
@@ -109,7 +110,7 @@ async function buildImages(): Promise<void> {
     await run('docker', ['tag', RUN.operatorImage, RUN.nextOperatorImage], 20_000)
     // The operator rejects a member's flags and exits, so it serves as a broken member.
     await run('docker', ['tag', RUN.operatorImage, RUN.brokenMemberImage], 20_000)
-    await buildOlderOperator()
+    if (runsAtNight('operator-reinstalled')) await buildOlderOperator()
     if (runsAtNight('released')) await withPreviousSources(buildPreviousImages)
     if (needsJobQueue()) await buildJobQueue()
     if (needsChat()) await run('make', ['example-image', 'EXAMPLE=chat'], 540_000)
@@ -131,7 +132,7 @@ function needsJobQueue(): boolean {
   const files = [
     'application.test.ts',
     'sidecar.nightly.test.ts',
-    'client-scaling.test.ts',
+    'client-scaling.nightly.test.ts',
     'client-rollout.nightly.test.ts',
     'client-status.nightly.test.ts',
     'released.nightly.test.ts',
@@ -211,12 +212,23 @@ async function createKindCluster(undo: Undo[]): Promise<string> {
 async function loadImages(images: readonly string[], kindCluster: string | undefined) {
   const load = process.env['E2E_LOAD_IMAGE']
   await timed('images loaded', async () => {
-    if (kindCluster !== undefined)
-      await run('kind', ['load', 'docker-image', ...images, '--name', kindCluster], 540_000)
+    if (kindCluster !== undefined) await loadIntoKind(images, kindCluster)
     else if (load !== undefined && load !== '')
       await run('sh', ['-c', `${load} ${images.join(' ')}`], 540_000)
     else say(`E2E_LOAD_IMAGE is not set: the nodes are expected to have ${images.join(' and ')}`)
   })
+}
+
+/** Only the writer pod tolerates the control plane, so that node needs no image but the member's. */
+async function loadIntoKind(images: readonly string[], cluster: string): Promise<void> {
+  const controlPlane = `${cluster}-control-plane`
+  const nodes = (await run('kind', ['get', 'nodes', '--name', cluster], 20_000)).trim().split('\n')
+  const workers = nodes.filter((node) => node !== controlPlane)
+  const load = ['load', 'docker-image', '--name', cluster, '--nodes']
+  await Promise.all([
+    run('kind', [...load, workers.join(), ...images], 540_000),
+    run('kind', [...load, controlPlane, RUN.memberImage], 540_000),
+  ])
 }
 
 /**

@@ -31,6 +31,8 @@ const RATE_MIN = 50
 export const PATIENCE_MS = 60_000
 const PARALLEL_READS = 16
 const ATTEMPTS = 3
+/** In CI the clients leave CPU time for members that start, and for the tests that run beside. */
+const LOAD = IS_NIGHTLY ? DEFAULT_LOAD : { ...DEFAULT_LOAD, roundMs: 30 }
 
 type Environment = Readonly<Record<string, string>>
 
@@ -140,7 +142,7 @@ export class FaultRun {
     this.cluster = cluster
     this.links = links
     const endpoints = options.endpoints ?? (() => this.usable)
-    this.load = new Load({ ...DEFAULT_LOAD, ...options.load, endpoints: () => endpoints(this) })
+    this.load = new Load({ ...LOAD, ...options.load, endpoints: () => endpoints(this) })
     this.watch = new StatusWatch(cluster.members)
     this.stalls = new StallProbe(() => cluster.running.map((member) => member.child!.pid!))
   }

@@ -14,6 +14,8 @@ import { type RequestBody, encodeRequest } from '../../../member/src/store/apply
 import { Records } from '../../../member/src/store/mvcc/records.ts'
 import { atOnce } from '../../../member/src/store/mvcc/store.ts'
 import { hashState } from '../../../member/src/store/node/state-check/state-hash.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
+import { seeds } from '../../support/seeds.ts'
 import { MEMBER_IDS, ORIGIN, randomEntryData } from './random-requests.ts'
 
 const ENTRIES = 2500
@@ -57,7 +59,7 @@ function copyOf(machine: StateMachine, prng: SeededPrng): StateMachine {
   return restorer.finish()
 }
 
-test.each([1, 2, 3, 4, 5, 6])(
+test.each(seeds(IS_NIGHTLY ? 6 : 2))(
   'two members and one restored from snapshots agree (F58), seed %d',
   (seed) => {
     const prng = new SeededPrng(seed)

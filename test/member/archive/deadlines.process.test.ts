@@ -51,7 +51,7 @@ async function restoreSnapshot(file: string): Promise<ProcessCluster> {
   return cluster
 }
 
-test('deadlines do not begin again with a restore or an undo, and 0.3.0 refuses them', async () => {
+test('deadlines do not begin again with a restore or an undo, and 0.3.0 refuses them [nightly]', async () => {
   const site = await startSite(1)
   onTestFinished(() => site.close())
   const { directory } = site.cluster

@@ -263,7 +263,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
   })
 
   test.skipIf(!canMountSmallDisks())(
-    'reports a full bucket, and leaves nothing behind',
+    'reports a full bucket, and leaves nothing behind [nightly]',
     async () => {
       const full = await startS3Server({ sizeBytes: 10 * MIB })
       onTestFinished(() => full.stop())
@@ -330,7 +330,7 @@ describe.runIf(hasS3Server('backups to S3'))('a backup in S3', () => {
     expect(await take(large)).toMatchObject({ result: 'taken', reused: true, sha256, revision })
   })
 
-  test('survives a part that fails once, and leaves nothing if a part always fails', async () => {
+  test('survives a part that fails once, and leaves nothing if a part always fails [nightly]', async () => {
     let breaksLeft = Infinity
     const flag = await proxy((passing) => {
       const { asked, answer } = passing

@@ -7,7 +7,7 @@ import { ProcessCluster } from '../../support/process-cluster.ts'
 
 const WARNING = 'heap limit is low for the state'
 
-test('a store that outgrows the heap limit causes one warning and few full collections', async () => {
+test('a store that outgrows the heap limit causes one warning and few full collections [nightly]', async () => {
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())
   cluster.nodeFlags = [...cluster.nodeFlags, '--max-old-space-size=96', '--trace-gc']

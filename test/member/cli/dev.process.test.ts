@@ -147,7 +147,7 @@ test('three members print only one table with a leader and a console link, and e
   await dev.allGone()
 })
 
-test('with --tls everything is encrypted, and the output shows how to connect', async () => {
+test('with --tls everything is encrypted, and the output shows how to connect [nightly]', async () => {
   const dev = await startDev(3, ['--tls'])
   const lines = await eventually('how to connect', () => /^curl .*$/m.exec(dev.stdout)?.[0])
   const [, ca, cert, key, url] =
@@ -168,7 +168,7 @@ test('with --tls everything is encrypted, and the output shows how to connect', 
   expect(await dev.ended).toBe(0)
 })
 
-test('a killed leader is reported, and a new table shows its successor', async () => {
+test('a killed leader is reported, and a new table shows its successor [nightly]', async () => {
   const dev = await startDev(3)
   const first = dev.leader(1)
   await killMember(dev, first)
@@ -277,7 +277,7 @@ describe('a program', () => {
     expect(await dev.allGone()).toBe(true)
   })
 
-  test('that starts after the election is a follower in the first table', async () => {
+  test('that starts after the election is a follower in the first table [nightly]', async () => {
     const late = `
       const { startMember } = await import('${entry}')
       const { existsSync, writeFileSync } = await import('node:fs')

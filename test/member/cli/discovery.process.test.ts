@@ -76,7 +76,7 @@ test('a lost majority is recovered from the survivor, and a late voter sets its 
   await platform.expectNothingLost()
 })
 
-test('commands follow the seat to another instance, and a snapshot starts a new cluster', async () => {
+test('commands follow the seat to another instance, and a snapshot starts a new cluster [nightly]', async () => {
   const platform = new Platform()
   const [first] = await platform.start([ALONE])
   const [second] = await platform.start([ALONE])
@@ -110,7 +110,7 @@ test('commands follow the seat to another instance, and a snapshot starts a new 
   expect(await succeed(platform, 'get note')).toMatch(/^right/)
 })
 
-test('each reason for finding no single cluster has one error', async () => {
+test('each reason for finding no single cluster has one error [nightly]', async () => {
   const platform = new Platform()
   platform.launch(1)
   await platform.until('the instance', async () =>

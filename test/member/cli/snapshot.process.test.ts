@@ -195,7 +195,7 @@ test('save cleans up when it is interrupted, and leaves only a .part file when i
   expect(await readdir(directory)).toEqual([expect.stringMatching(/^a\.snap\.[0-9a-f]{16}\.part$/)])
 })
 
-test('verify and restore refuse a damaged snapshot, with file and offset, and change nothing (F54)', async () => {
+test('verify and restore refuse a damaged snapshot, with file and offset, and change nothing (F54) [nightly]', async () => {
   const path = join(directory, 'a.snap')
   const dataDir = join(directory, 'n1')
   const damaged = Buffer.from(FILE)

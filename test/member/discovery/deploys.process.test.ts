@@ -34,7 +34,7 @@ test('instances without disks are replaced one by one and all at once, and no ca
   expect(existsSync(backup)).toBe(true)
 })
 
-test('of five instances three vote, and seats are refilled after a crash and a scale-down', async () => {
+test('of five instances three vote, and seats are refilled after a crash and a scale-down [nightly]', async () => {
   const platform = new Platform()
   await platform.start(5)
   const [crashed] = await platform.voters()
@@ -50,7 +50,7 @@ test('of five instances three vote, and seats are refilled after a crash and a s
   await platform.expectNothingLost()
 })
 
-test('instances on one volume restart at other addresses, and the voters’ data is used first', async () => {
+test('instances on one volume restart at other addresses, and the voters’ data is used first [nightly]', async () => {
   const platform = new Platform()
   const shared = { dataDir: join(platform.folder, 'volume') }
   await platform.start([shared, shared, shared, shared])
@@ -68,7 +68,7 @@ test('instances on one volume restart at other addresses, and the voters’ data
   await platform.expectNothingLost()
 })
 
-test('a cluster shrinks to one instance after a deploy that lowers the number of voters', async () => {
+test('a cluster shrinks to one instance after a deploy that lowers the number of voters [nightly]', async () => {
   const platform = new Platform()
   const old = await platform.start(3)
   await platform.voters()

@@ -84,7 +84,7 @@ test('every port admits only holders of the secret, and a job never votes', asyn
   expect(await job.members()).toHaveLength(1)
 })
 
-test('instances form a cluster with certificates of their own in place of a secret', async () => {
+test('instances form a cluster with certificates of their own in place of a secret [nightly]', async () => {
   const platform = new Platform()
   const ca = testCa()
   const discover = ['127.0.64.1', '127.0.64.2']

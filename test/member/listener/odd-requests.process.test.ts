@@ -31,7 +31,7 @@ test('a member outlives odd requests on each of its ports', async () => {
   expect((await get(`${member.api}/readyz`)).status).toBe(200)
 })
 
-test('and so does one that leaves HTTP/2 to Node.js', async () => {
+test('and so does one that leaves HTTP/2 to Node.js [nightly]', async () => {
   const cluster = await ProcessCluster.create(1, ['-client-http2=node'])
   onTestFinished(() => cluster.destroy())
   const member = cluster.members[0]!
@@ -42,7 +42,7 @@ test('and so does one that leaves HTTP/2 to Node.js', async () => {
   expect((await get(`${member.api}/readyz`)).status).toBe(200)
 })
 
-test('and so does one that encrypts', async () => {
+test('and so does one that encrypts [nightly]', async () => {
   const { member, api } = await startMember(certificateFlags, PRELOAD)
   const tls = { ca: ca.certificate, cert: client.certificate, key: client.key }
   const ports = [member.clientPort, member.apiPort, member.peerPort]

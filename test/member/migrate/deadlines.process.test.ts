@@ -84,7 +84,7 @@ test(
 )
 
 test(
-  'a deadline that differs in the target fails the switch, and a rescan carries deadlines and classes',
+  'a deadline that differs in the target fails the switch, and a rescan carries deadlines and classes [nightly]',
   async () => {
     const [source, target] = await startBoth('raftbase', 'raftbase')
     await kvOf(source).put('permanent', 'v')
@@ -149,7 +149,7 @@ test.skipIf(ETCD === undefined)(
 )
 
 test.skipIf(ETCD === undefined)(
-  'a key with a lease and a deadline is refused for etcd, and the command reports new leases',
+  'a key with a lease and a deadline is refused for etcd, and the command reports new leases [nightly]',
   async () => {
     const [source, target] = await startBoth('raftbase', 'etcd')
     const rpc = dial([source.url], { credentials: {}, account: undefined })

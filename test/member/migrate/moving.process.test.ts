@@ -102,7 +102,7 @@ async function expectMoves(kinds: readonly Kind[]): Promise<void> {
 }
 
 test(
-  'raftbase moves to raftbase under writes, kills and a compaction',
+  'raftbase moves to raftbase under writes, kills and a compaction [nightly]',
   () => expectMoves(['raftbase', 'raftbase']),
   TEST_MS,
 )

@@ -10,10 +10,11 @@ import {
   type TxnOp,
   type TxnResult,
 } from '../../../member/src/store/mvcc/store.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { accepted, edgeKeys, FROM, put, RequestSource, rows, text } from './support.ts'
 import { seeds } from '../../support/seeds.ts'
 
-const SEEDS = seeds(6)
+const SEEDS = seeds(IS_NIGHTLY ? 6 : 2)
 const ALL = { key: FROM, rangeEnd: FROM }
 
 /** A record is identified by its main and sub revision. */

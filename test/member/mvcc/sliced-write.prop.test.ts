@@ -4,6 +4,8 @@
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { atOnce, type Slices, Store, Watchers } from '../../../member/src/store/mvcc/store.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
+import { seeds } from '../../support/seeds.ts'
 import { accepted, bytes, copyOf, edgeKeys, FROM, put, RequestSource, rows } from './support.ts'
 
 const LEASES = ['00000000000000ab', '00000000000000cd']
@@ -50,32 +52,35 @@ function writeOf(source: RequestSource, revision: number) {
   ])
 }
 
-test.each([1, 2, 3])('no reader sees a part of a write in slices (seed %i)', (seed) => {
-  const prng = new SeededPrng(seed)
-  const source = new RequestSource(prng, edgeKeys(prng, 16))
-  const [whole, store] = [new Store(), new Store()]
-  let openCount = 0
-  for (let round = 0; round < 40; round++) {
-    for (let i = 0; i < 12; i++) {
-      const request = { key: source.key(), value: FROM, lease: source.pick(['', ...LEASES]) }
-      for (const one of [whole, store]) one.put(request)
+test.each(seeds(IS_NIGHTLY ? 3 : 1))(
+  'no reader sees a part of a write in slices (seed %i)',
+  (seed) => {
+    const prng = new SeededPrng(seed)
+    const source = new RequestSource(prng, edgeKeys(prng, 16))
+    const [whole, store] = [new Store(), new Store()]
+    let openCount = 0
+    for (let round = 0; round < 40; round++) {
+      for (let i = 0; i < 12; i++) {
+        const request = { key: source.key(), value: FROM, lease: source.pick(['', ...LEASES]) }
+        for (const one of [whole, store]) one.put(request)
+      }
+      if (source.chance(50)) for (const one of [whole, store]) one.compact(one.revision)
+      const [inOneGo, inSlices] = writeOf(source, store.revision)
+      const reads = readsOf(source, store.revision)
+      const before = reads(whole)
+      const work = inSlices(store)
+      let step = work.next()
+      for (; step.done !== true; step = work.next()) {
+        if (store.isWriting) openCount++
+        store.compactStep(20)
+        expect(reads(store)).toBe(before)
+      }
+      expect(plain(step.value)).toBe(plain(inOneGo(whole)))
+      expect(reads(store)).toBe(reads(whole))
     }
-    if (source.chance(50)) for (const one of [whole, store]) one.compact(one.revision)
-    const [inOneGo, inSlices] = writeOf(source, store.revision)
-    const reads = readsOf(source, store.revision)
-    const before = reads(whole)
-    const work = inSlices(store)
-    let step = work.next()
-    for (; step.done !== true; step = work.next()) {
-      if (store.isWriting) openCount++
-      store.compactStep(20)
-      expect(reads(store)).toBe(before)
-    }
-    expect(plain(step.value)).toBe(plain(inOneGo(whole)))
-    expect(reads(store)).toBe(reads(whole))
-  }
-  expect(openCount).toBeGreaterThan(40)
-})
+    expect(openCount).toBeGreaterThan(40)
+  },
+)
 
 function storeOf(count: number): Store {
   const store = new Store()

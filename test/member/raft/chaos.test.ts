@@ -2,6 +2,7 @@
 // SEED=<seed> make test TESTS=raft/chaos
 
 import { expect, test } from 'vitest'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { runChaos } from './chaos.ts'
 import { ARE_SEEDS_CHOSEN, seeds } from '../../support/seeds.ts'
 
@@ -12,8 +13,7 @@ const TIMEOUT_MS = 180_000
 /** Seeds that once found a bug. */
 const FOUND = [1489, 7175, 14_230]
 
-/** These take about ten seconds on two cores. */
-const SEEDS = [...(ARE_SEEDS_CHOSEN ? [] : FOUND), ...seeds(400)]
+const SEEDS = [...(ARE_SEEDS_CHOSEN ? [] : FOUND), ...seeds(IS_NIGHTLY ? 400 : 100)]
 
 test(
   'the invariants of Figure 3 hold under loss, duplication, reordering and crashes, and progress resumes',

@@ -2,6 +2,7 @@
 // are checked in ticks. The scripts in testdata show the same faults message by message.
 
 import { describe, expect, test } from 'vitest'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { Cluster } from './cluster.ts'
 import { ELECTION_TICKS, TimedCluster } from './timed.ts'
 
@@ -20,7 +21,7 @@ function elected(voters: number, seed: number, delayTicks = 1): TimedCluster {
 }
 
 describe('elections', () => {
-  test.each([3, 4, 5])(
+  test.each(IS_NIGHTLY ? [3, 4, 5] : [3])(
     'F17: %i simultaneous candidates elect a leader within 3 ET, at p99 of 1,000 seeds',
     (voters) => {
       const ticks: number[] = []

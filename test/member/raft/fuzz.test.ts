@@ -6,10 +6,11 @@ import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import type { Message, PeerMessage } from '../../../member/src/wire/raft-message.ts'
 import type { Entry, MemberId } from '../../../member/src/wire/raft-types.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { entry, lone, type LoneNode, voteResp } from './builders.ts'
 import { bytesOf, confStateOf, memberId } from './cluster.ts'
 
-const SEEDS = 800
+const SEEDS = IS_NIGHTLY ? 800 : 200
 /** The test is CPU-bound, and takes long on a busy machine. */
 const TIMEOUT_MS = 180_000
 const STEPS = 300
@@ -222,7 +223,7 @@ function run(seed: number): number {
 }
 
 test(
-  'arbitrary messages violate no invariant, over 800 random conversations (X2, X6)',
+  'arbitrary messages violate no invariant, in random conversations (X2, X6)',
   () => {
     let led = 0
     for (let seed = 1; seed <= SEEDS; seed++) {

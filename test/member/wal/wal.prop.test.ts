@@ -13,6 +13,7 @@ import {
   snapshotAt,
 } from '../../support/log-harness.ts'
 import { MemoryFileSystem } from '../../../member/src/simulator/environment/memory-file-system.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 
 interface World {
   readonly fs: MemoryFileSystem
@@ -67,7 +68,7 @@ async function expectAfterRestart(world: World): Promise<void> {
   expect(world.log.repaired).toBeUndefined()
 }
 
-test.each(Array.from({ length: 40 }, (_, seed) => seed))(
+test.each(Array.from({ length: IS_NIGHTLY ? 40 : 15 }, (_, seed) => seed))(
   'the log agrees with the model for seed %i',
   async (seed) => {
     const fs = new MemoryFileSystem()

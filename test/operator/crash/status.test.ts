@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { conditionOf } from '../../../operator/src/api/conditions.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { messagesOf } from './messages.ts'
 import { targetOf } from './sim-data.ts'
 import { bootstrap, isAt, isOfSize, isSettled } from './suite.ts'
@@ -240,7 +241,7 @@ test('a broken image names the image that the other pods run', async () => {
   expect(textOf(world)).toContain('back to image app:2, which other pods run, or to image app:1')
 })
 
-test.each(seeds(6))(
+test.each(seeds(IS_NIGHTLY ? 6 : 2))(
   'the status follows random failures within 20 seconds, seed %i',
   async (seed) => {
     const world = await idle(seed % 3 === 0 ? PLAIN_VOTERS : { update: UPDATE }, seed)

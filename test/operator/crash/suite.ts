@@ -56,6 +56,14 @@ const FAULT_CASES: readonly (readonly [name: string, trouble: FaultCase])[] = [
   ],
 ]
 
+/** In CI the scenarios of a file take turns: each gets one plain crash and one of the rare faults. */
+function faultCasesOf(turn: number): typeof FAULT_CASES {
+  if (IS_NIGHTLY) return FAULT_CASES
+  const plain = FAULT_CASES.filter(([, { rarity }]) => rarity === 1)
+  const rare = FAULT_CASES.filter(([, { rarity }]) => rarity > 1)
+  return [plain, rare].map((cases) => cases[turn % cases.length]!)
+}
+
 export const isHealthy = (world: ClusterSimulation) => () =>
   world.status.phase === 'Healthy' && world.status.clusterId !== undefined
 
@@ -173,12 +181,14 @@ function runsOf(scenarios: readonly NamedScenario[]): readonly (readonly [string
  * lagging caches.
  */
 export function describeScenarios(scenarios: readonly NamedScenario[]): void {
-  describe.each(runsOf(scenarios))('%s', { timeout: TIMEOUT_MS }, (_name, runs) => {
-    test.each(seeds(3))('without a crash, seed %i', async (seed) => {
+  describe.each(runsOf(scenarios))('%s', { timeout: TIMEOUT_MS }, (name, runs) => {
+    const faultCases = faultCasesOf(scenarios.findIndex(([other]) => other === name))
+
+    test.each(seeds(IS_NIGHTLY ? 3 : 1))('without a crash, seed %i', async (seed) => {
       expect((await runs.baseline({ seed })).effectCount).toBeGreaterThan(0)
     })
 
-    test.each(FAULT_CASES)('%s', async (what, faultCase) => {
+    test.each(faultCases)('%s', async (what, faultCase) => {
       let count = 0
       for (const seed of seeds(1)) count += await runs.tryPoints(seed, faultCase)
       if (IS_NIGHTLY) console.info(`${count} points: ${what}`)
@@ -186,13 +196,13 @@ export function describeScenarios(scenarios: readonly NamedScenario[]): void {
     })
 
     test('with two operators that act at the same time', async () => {
-      for (const seed of seeds(4)) {
+      for (const seed of seeds(IS_NIGHTLY ? 4 : 1)) {
         expect((await runs.baseline({ seed, operators: 2 })).effectCount).toBeGreaterThan(0)
       }
     })
 
     test('with caches that are far behind', async () => {
-      for (const seed of seeds(2)) {
+      for (const seed of seeds(IS_NIGHTLY ? 2 : 1)) {
         expect((await runs.baseline({ seed, turnPercent: 25 })).effectCount).toBeGreaterThan(0)
       }
     })

@@ -133,7 +133,7 @@ describe.runIf(CAN_RUN)('a real API server', () => {
   })
 
   test(
-    'an informer survives a restart of the API server and converges on its state',
+    'an informer survives a restart of the API server and converges on its state [nightly]',
     async () => {
       const namespace = await newNamespace()
       const store = new ObjectStore({ indexedLabels: [], hasSynced: () => informer.hasSynced })

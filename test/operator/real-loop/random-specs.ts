@@ -21,6 +21,7 @@ import {
 import type { KubeClient } from '../../../operator/src/kube/client.ts'
 import { isKubeError, serverMessageOf } from '../../../operator/src/kube/errors.ts'
 import type { ApiResponse, ApiServer } from '../../support/api-server.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { adminClientOf } from '../support.ts'
 import { CertificateIssuer } from '../support/certificate-issuer.ts'
 import { DEFINITION, installKinds, WRITTEN_KINDS } from '../support/installed-kinds.ts'
@@ -206,10 +207,14 @@ export function randomSpecCases(started: () => ApiServer): void {
     return (await client.get(RAFT_CLUSTERS, { namespace, name: 'demo' }))!
   }
 
-  test.for(seeds(5))('settles: seed %i', { concurrent: true, timeout: 300_000 }, async (seed) => {
-    const { asked, begun } = await settles(seed)
-    expect(begun).toBe(asked)
-  })
+  test.for(seeds(IS_NIGHTLY ? 5 : 2))(
+    'settles: seed %i',
+    { concurrent: true, timeout: 300_000 },
+    async (seed) => {
+      const { asked, begun } = await settles(seed)
+      expect(begun).toBe(asked)
+    },
+  )
 }
 
 /** Some seeds force auth on, because only one random spec in hundreds has all that auth needs. */

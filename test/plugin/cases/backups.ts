@@ -64,7 +64,7 @@ export function backupCases(scene: Scene): void {
     ])
   })
 
-  test('restore --to takes the location, key and timeline from the cluster, and refuses a point outside the archive', async () => {
+  test('restore --to takes the location, key and timeline from the cluster, and refuses a point outside the archive [nightly]', async () => {
     const encryptionKeySecretRef = { name: 'key' }
     await prepare('archived', { backup: { ...LOCATION, archive: { encryptionKeySecretRef } } })
     const [earliest, from, to] = [3, 5, 8].map((day) => ({

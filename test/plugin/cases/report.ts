@@ -110,7 +110,7 @@ export function reportCases(scene: Scene): void {
     expect(hidden.filter((secret) => all.includes(secret))).toEqual([])
   })
 
-  test('with few permissions names what is missing, and overwrites no file', async () => {
+  test('with few permissions names what is missing, and overwrites no file [nightly]', async () => {
     await scene.allow('reporter', 'plain', [READS_CLUSTERS])
     const args = 'report -n plain --as reporter -f part.tar.gz -o json'
     expect(JSON.parse(await scene.plugin.must(args))).toMatchObject({

@@ -113,7 +113,7 @@ export function shellCases(scene: Scene): void {
     expect(running.stdout).not.toContain('\x1b[31m')
   })
 
-  test('names the one permission that is missing', async () => {
+  test('names the one permission that is missing [nightly]', async () => {
     const secret = {
       apiGroups: [''],
       resources: ['secrets'],

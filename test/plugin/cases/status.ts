@@ -61,7 +61,7 @@ export function statusCases(scene: Scene): void {
     expect(screen).toMatch(/is healthy.*demo-2 .*not asked directly: pods is forbidden/s)
   })
 
-  test('and logs show the client pods, a failing one first, and only so many', async () => {
+  test('and logs show the client pods, a failing one first, and only so many [nightly]', async () => {
     await scene.namespace('tiers')
     const clients = { ready: '31/32', replicas: 32, readyReplicas: 31, updatedReplicas: 1 }
     const now = new Date().toISOString()

@@ -3,6 +3,11 @@
 // the model evicts it. Each write takes effect in at most one entry, between its call and its
 // response, and gets the model's result. Each read returns a state from during its call. Together
 // this is linearizability.
+//
+// A healthy leader must delete a key within a second of its deadline, plus the delays of the run's
+// disks and links. The cluster time is compared with the true time only if no clock is wrong. Only
+// fixed seeds and mutants write disposable keys, under a quota of 48 KiB that makes members
+// compact.
 
 import type { RequestBody } from '../../../member/src/store/apply/request.ts'
 import type { KeyValue } from '../../../member/src/store/mvcc/store.ts'

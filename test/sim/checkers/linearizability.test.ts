@@ -283,7 +283,7 @@ describe('histories that no store can produce', () => {
   })
 })
 
-describe('speed', () => {
+describe('speed [nightly]', () => {
   test.each([
     ['ten keys', 10, 0],
     ['one key', 1, 0],

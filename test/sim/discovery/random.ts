@@ -1,4 +1,8 @@
 // The two random runs: faults of every kind, and a series of planned deploys.
+//
+// About a minute after the faults, the seats must be full. After a lost majority, every instance
+// must warn, and a recovery must succeed if a member has data. During deploys no write may fail,
+// and each instance must exit within 10 seconds of SIGTERM.
 
 import { pick } from '../../../member/src/simulator/plan.ts'
 import { DEPLOYS } from './deploys.ts'

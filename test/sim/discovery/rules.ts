@@ -1,5 +1,13 @@
 // Checks what discovery promises in every run. It judges by the disks, the members' states and the
 // DNS answers, and uses none of the agent's decisions.
+//
+// - A cluster is created only with the consent of every instance that DNS lists. Consent is
+//   fsynced, and never changes.
+// - No member ID starts on a second disk, and data is deleted only after its member's removal is
+//   committed.
+// - A cluster whose seats have filled has every acknowledged write. A recovery needs an order, and
+//   keeps what any survivor had applied.
+// - A leader does not keep repeating a change that fails.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { ClusterRecord } from '../../../member/src/server/discovery/directory.ts'

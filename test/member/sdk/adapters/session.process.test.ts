@@ -59,7 +59,7 @@ describe.each(['express', 'fastify'] as const)('sessions on %s', (library) => {
   })
 })
 
-test("Fastify's plugin waits for its peers past pluginTimeout, and closes its member", async () => {
+test("Fastify's plugin waits for its peers past pluginTimeout, and closes its member [nightly]", async () => {
   const app: SessionApp = { library: 'fastify', pluginTimeout: PLUGIN_TIMEOUT_MS }
   const instances = await Instances.created(PROGRAM, app)
   const [first, ...others] = instances.cluster.members

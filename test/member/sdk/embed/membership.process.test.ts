@@ -50,7 +50,7 @@ async function holdLock(member: EmbeddedMember): Promise<void> {
   })
 }
 
-test('a join continues after a crash, and a wiped voter returns only under a new id', async () => {
+test('a join continues after a crash, and a wiped voter returns only under a new id [nightly]', async () => {
   const initial = await alone('n1')
   const endpoints = [String(initial.clientUrl)]
   const second = { ...(await alone('n2')), join: endpoints }
@@ -143,7 +143,7 @@ test('with TLS and users, a program joins, moves the leader, saves a snapshot an
   expect(await codeOf(startMember(joiner))).toBe('MEMBER_REMOVED')
 }, 180_000)
 
-test('a join continues at a corrected address, and of two that leave the last learns why it cannot', async () => {
+test('a join continues at a corrected address, and of two that leave the last learns why it cannot [nightly]', async () => {
   const [first, second] = [await alone('n1'), await alone('n2')]
   const endpoints = String(first.clientUrl)
   await using n1 = await startMember(first)
@@ -163,7 +163,7 @@ test('a join continues at a corrected address, and of two that leave the last le
 
 // Only Linux has more than one loopback address by default.
 test.runIf(process.platform === 'linux')(
-  'members that all move to other hosts find each other through join',
+  'members that all move to other hosts find each other through join [nightly]',
   async () => {
     const before = await settingsOf(2)
     const old = await Promise.all(before.map((settings) => startMember(settings)))

@@ -36,7 +36,7 @@ test('permissions apply by prefix, and a subscriber needs only to read', async (
   await expect(other.next()).rejects.toMatchObject(denied)
 })
 
-test('messages of four times the quota, each to a new topic, leave room for other keys', async () => {
+test('messages of four times the quota, each to a new topic, leave room for other keys [nightly]', async () => {
   const [settings] = await settingsOf(1)
   const quotaBackendBytes = 8 * 1024 * 1024
   await using member = await startMember({ ...settings, quotaBackendBytes })

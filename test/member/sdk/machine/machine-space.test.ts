@@ -9,7 +9,7 @@ import { Program } from '../program.ts'
 import { startEmbedded } from '../embed/support/embedded.ts'
 import { COUNTER, load, PADDING } from './machine-load.ts'
 
-test('twice the quota passes through a machine, and other keys keep their history', async () => {
+test('twice the quota passes through a machine, and other keys keep their history [nightly]', async () => {
   const limits = { quotaBackendBytes: 6 * 2 ** 20, maxRequestBytes: 100_000, maxTxnOps: 8 }
   const [member] = await startEmbedded(1, { ...limits, compactAtQuota: false })
   const { revision } = await member.kv.put('machine/own', 'old')

@@ -118,7 +118,7 @@ test('handles in one process outlive each other, and install no signal handler',
   expect(await third.instances()).toHaveLength(1)
 })
 
-test('neither the same ports, a copied directory nor another name shares a member', async () => {
+test('neither the same ports, a copied directory nor another name shares a member [nightly]', async () => {
   const settings = await loneSettings()
   await open(settings)
   const { dataDir } = settings
