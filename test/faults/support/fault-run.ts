@@ -32,7 +32,7 @@ export const PATIENCE_MS = 60_000
 const PARALLEL_READS = 16
 const ATTEMPTS = 3
 /** In CI the clients leave CPU time for members that start, and for the tests that run beside. */
-const LOAD = IS_NIGHTLY ? DEFAULT_LOAD : { ...DEFAULT_LOAD, roundMs: 30 }
+const LOAD = IS_NIGHTLY ? DEFAULT_LOAD : { ...DEFAULT_LOAD, probeEveryMs: 40, roundMs: 40 }
 
 type Environment = Readonly<Record<string, string>>
 

@@ -12,10 +12,11 @@ import {
   CheckFailure,
 } from '../../../member/src/simulator/checkers/checker.ts'
 import { OneClusterRecord } from '../../../member/src/simulator/checkers/one-cluster.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { pollJson } from '../../support/poll.ts'
 import type { MemberProcess } from '../../support/process-cluster.ts'
 
-const EVERY_MS = 25
+const EVERY_MS = IS_NIGHTLY ? 25 : 75
 
 export interface ConfigFileSeen {
   readonly epoch?: number
