@@ -207,7 +207,7 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
   })
 })
 
-describe.runIf(CAN_RUN)('a release', () => {
+describe.runIf(CAN_RUN)('a release [nightly]', () => {
   test('that would serve a namespace another one serves is refused, one for other namespaces is not', async () => {
     const taken = 'an operator of release raftbase-system/raftbase already serves namespace prod'
     expectRefused(await install('second', 'third', SERVED, 'crds.enabled=false'), taken)

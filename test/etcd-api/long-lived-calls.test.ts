@@ -88,7 +88,7 @@ onCluster(FLAGS, (running) => {
     expect(await lost.next()).toMatchObject({ canceled: true, compactRevision: compacted })
   })
 
-  test('clients that do not read delay no others, cost little, and miss nothing once they read again (F42)', async () => {
+  test('clients that do not read delay no others, cost little, and miss nothing once they read again (F42) [nightly]', async () => {
     const { leader } = await running.settled()
     const client = running.client(leader)
     const quick = await watching(client, 'slow/')
@@ -150,7 +150,7 @@ onCluster(FLAGS, (running) => {
     }
   })
 
-  test('without a leader, a call that requires one ends and others stay open', async () => {
+  test('without a leader, a call that requires one ends and others stay open [nightly]', async () => {
     const { leader, followers } = await running.settled()
     const client = running.client(leader)
     const { ID } = await client.grant({ TTL: 100n })

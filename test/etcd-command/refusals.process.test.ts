@@ -73,7 +73,7 @@ const REFUSED: readonly (readonly [flags: string, code: number, text: string])[]
 ]
 
 onProgram((kind) => {
-  test.each(REFUSED)('%s exits with %i', async (flags, code, text) => {
+  test.each(REFUSED)('%s exits with %i [nightly]', async (flags, code, text) => {
     const urls = await freeUrls()
     const filled = (template: string): string =>
       template.replaceAll('PEER', urls.peer).replaceAll('OTHER', urls.metrics)

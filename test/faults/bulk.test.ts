@@ -152,7 +152,7 @@ test('a transaction compares, reads and deletes all keys, and returns their valu
   expect([...counts].filter((one) => one !== KEYS)).toEqual([0])
 }, 300_000)
 
-test('a lease lists all keys and is revoked, and a restart replays that', async () => {
+test('a lease lists all keys and is revoked, and a restart replays that [nightly]', async () => {
   await client.grant({ ID: LEASE, TTL: 3600n })
   const revision = await fill(LEASE)
   const { keys } = await measured('time to live', () => client.timeToLive(LEASE, true))

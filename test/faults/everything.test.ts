@@ -58,7 +58,7 @@ test.each(IS_NIGHTLY ? [3, 5] : [3])(
   },
 )
 
-test('one member keeps every guarantee under random faults (F57)', async () => {
+test('one member keeps every guarantee under random faults (F57) [nightly]', async () => {
   const options = { ...BASE, members: 1, environment: { RAFTBASE_FAILPOINTS: '' } }
   await FaultRun.scenario('F57/1', options, async (run) => {
     const nemesis = new Nemesis(run, SEED + 1)

@@ -241,7 +241,7 @@ test('status and probes respond within 50 ms while the disk hangs', async () => 
   expect(await operated.probes(n1)).toEqual([503, 200, 503])
 })
 
-test('watchers learn of a failover within 100 ms of the member knowing it', async () => {
+test('watchers learn of a failover within 100 ms of the member knowing it [nightly]', async () => {
   const operated = await operate(3)
   const { cluster: c } = operated
   await operated.publish(operated.document())

@@ -205,7 +205,7 @@ describe.runIf(hasApiServer('logins'))('on a real API server', { timeout: 120_00
     ['', { SSL_CERT_FILE: 'files/ca.crt' }, IS_ALICE],
     ['--certificate-authority files/users.crt', {}, 'authority'],
     ['--certificate-authority files/ca.crt --insecure-skip-tls-verify', {}, 'insecure'],
-  ])('flags replace a kubeconfig: %s %j', async (trust, env, said) => {
+  ])('flags replace a kubeconfig: %s %j [nightly]', async (trust, env, said) => {
     const login = '--client-certificate files/alice.crt --client-key files/alice.key'
     expect(
       await pluginSays(write('empty', ''), `-s ${server.url} ${login} ${trust}`, env),
@@ -217,7 +217,7 @@ describe.runIf(hasApiServer('logins'))('on a real API server', { timeout: 120_00
     ['Allowlist\ncredentialPluginAllowlist: [{ command: /x/cat }]', 'forbids the exec plugin cat'],
     ['Allowlist\r\ncredentialPluginAllowlist: [{ command: cat }]', IS_ALICE],
     ['AllowAll', IS_ALICE],
-  ])("kuberc's policy %j applies to an exec plugin", async (policy, said) => {
+  ])("kuberc's policy %j applies to an exec plugin [nightly]", async (policy, said) => {
     const args = [write(randomUUID(), execCredential('alice'))]
     const head = '\uFEFFapiVersion: kubectl.config.k8s.io/v1beta1\nkind: Preference'
     const KUBERC = write(randomUUID(), `${head}\ncredentialPluginPolicy: ${policy}`)

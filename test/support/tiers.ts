@@ -12,12 +12,15 @@ export const CRASH_POINTS = ['test/operator/crash/**/*.test.ts']
 export const FAULTS = ['test/faults/**/*.test.ts']
 export const ETCD_API = ['test/etcd-api/**/*.test.ts']
 export const CLIENTS = ['test/clients/**/*.test.ts']
+/** These start no process, but take too long for `make test`. */
+const LONG_SIMULATIONS = ['test/sim/{archive,deadlines,progress,discovery/discovery}.test.ts']
 export const INTEGRATION = [
   'test/**/*.process.test.ts',
   ...FAULTS,
   ...ETCD_API,
   ...CLIENTS,
   ...CRASH_POINTS,
+  ...LONG_SIMULATIONS,
 ]
 export const PACKAGE = ['test/package/**/*.test.ts']
 export const E2E = ['test/e2e/**/*.test.ts']

@@ -169,7 +169,7 @@ async function expectRefusals(
   expect(endOf(await archive.command('verify'))).toMatch(damaged)
 }
 
-test('status and verify name what was lost from an emptied directory, and delete leaves nothing', async () => {
+test('status and verify name what was lost from an emptied directory, and delete leaves nothing [nightly]', async () => {
   const archive = new TestArchive(join(await newDirectory(), 'archive'))
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())

@@ -10,6 +10,7 @@ import { OPERATOR_COMMON_NAME } from '../../../member/src/server/rest/operator-c
 import { leavesOf } from '../../../operator/src/api/certificates.ts'
 import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
 import { testCa, leaf } from '../../support/certificates.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { OperatedCluster } from '../../support/operated-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { ENDPOINTS, requestsOf, statusOf } from './users-support.ts'
@@ -36,7 +37,9 @@ test("members know the operator's common name, and no other certificate that it 
   expect(named.map(({ use }) => use)).toEqual(['operator'])
 })
 
-describe.each([true, false])('a member managed by an operator: %s', (hasOperator) => {
+const WITH_OPERATOR = IS_NIGHTLY ? [true, false] : [true]
+
+describe.each(WITH_OPERATOR)('a member managed by an operator: %s', (hasOperator) => {
   let operated: OperatedCluster
   let api: string
   let admin: UserAdmin

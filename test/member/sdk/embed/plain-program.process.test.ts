@@ -138,7 +138,7 @@ test('a full store is reported with the options that cure it', async () => {
   expect(warnings).toEqual(matching(/NOSPACE.*quotaBackendBytes/))
 }, 120_000)
 
-test('a second start blames this process, and a failed member names its cause', async () => {
+test('a second start blames this process, and a failed member names its cause [nightly]', async () => {
   const emitted = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => emitted.mockRestore())
   const [first, second] = await settingsOf(2)
