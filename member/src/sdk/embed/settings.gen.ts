@@ -113,7 +113,7 @@ export interface MemberSettings {
   readonly autoCompactionRetention?: number | string | undefined
   /**
    * Compact the oldest history before it fills the quota, instead of rejecting writes. Default: true, but false
-   * for a store created before 0.4.0.
+   * for some upgraded or etcd stores.
    */
   readonly compactAtQuota?: boolean | undefined
   /** Largest request accepted from a client. Takes 1024 to 33554432 (bytes). Default: 1572864. */
