@@ -291,7 +291,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
   { root: 'member/src/config/limits.ts', imports: [LIB] },
   {
     root: 'member/src/client/rest-client/',
-    imports: [LIB, types('member/src/wire/rest-contract.ts')],
+    imports: [LIB, member('wire/other-port.ts'), types('member/src/wire/rest-contract.ts')],
   },
   { root: 'member/src/', imports: [LIB] },
   { root: 'operator/src/api/', imports: [ASSERT, ...SHARED_WITH_MEMBER], externals: [] },

@@ -6,7 +6,6 @@ import { STATUS_CODES, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { DOCS_URL } from '../../../../lib/addresses.ts'
-import { otherPortDetail } from '../../../../lib/contracts/other-port.ts'
 import {
   simpleServer,
   type SimpleRequest,
@@ -19,6 +18,7 @@ import type { Account } from '../../net/budget/account.ts'
 import { chargeResponse } from '../../net/budget/responses.ts'
 import { verifiedCommonName } from '../../net/tls/common-name.ts'
 import type { ServePlain, PlainHeaders, PlainRequest } from '../../net/grpc/connection.ts'
+import { otherPortDetail } from '../../wire/other-port.ts'
 import type { GrpcServer } from '../etcd-api/server.ts'
 import type { Service } from '../../net/listener/listener.ts'
 import { serveEndpoint, type EndpointOptions } from './endpoints.ts'

@@ -3,7 +3,6 @@
 // cluster or the disk.
 
 import type { Server } from 'node:http'
-import { otherPortDetail } from '../../../../lib/contracts/other-port.ts'
 import { simpleServer, type SimpleRequest } from '../../../../lib/net/simple-server.ts'
 import { APPLICATION_READY_PATH } from '../../../../lib/contracts/application.ts'
 import { systemTimers } from '../../../../lib/clock.ts'
@@ -13,6 +12,7 @@ import type { Registry } from '../../../../lib/telemetry/metrics.ts'
 import type { ByteBudget } from '../../net/budget/byte-budget.ts'
 import { chargeResponse } from '../../net/budget/responses.ts'
 import type { MemberNode } from '../../store/node/facade.ts'
+import { otherPortDetail } from '../../wire/other-port.ts'
 import type { Application } from './application.ts'
 import { type BufferedResponse, problemResponse } from './errors.ts'
 import {
