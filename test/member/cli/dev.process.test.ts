@@ -13,8 +13,9 @@ import { eventually } from '../../support/eventually.ts'
 import { UserAdmin } from '../../support/user-admin.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../member/raftbase.js')
-/** On a busy machine, a start from the sources takes long enough for this notice. */
-const SLOW_START = /^(raftbase dev: no leader for \d+ s\n)+/
+/** On a busy machine, a start from the sources takes long enough for these notices. */
+const SLOW_START =
+  /^(raftbase dev: no leader for \d+ s\n|.*waiting for the other initial members.*\n)+/
 
 let directory = ''
 let devs: Dev[] = []

@@ -1,6 +1,7 @@
 // Tests the three rate limiters with their libraries, on an in-memory member whose time the test moves.
 
 import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
 import { fastifyRateLimit, type RateLimitPluginOptions } from '@fastify/rate-limit'
 import express from 'express'
 import { type Options, rateLimit } from 'express-rate-limit'
