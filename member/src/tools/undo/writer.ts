@@ -140,7 +140,7 @@ export class Writer {
       this.#bytesMax = Math.min(this.#bytesMax, bytes / 2)
       return true
     }
-    if (!hasReason(error, 'tooManyOps')) return false
+    if (!hasCode(error, 'INVALID_ARGUMENT') || !hasReason(error, 'tooManyOps')) return false
     this.#keysMax = Math.min(this.#keysMax, Math.ceil(batch.length / 2))
     return true
   }
