@@ -49,7 +49,15 @@ export default defineConfig({
     socialLinks: repositoryUrl ? [{ icon: 'github', link: repositoryUrl }] : [],
     sidebar: sidebarOf(readFileSync(join(DOCS, 'README.md'), 'utf8')),
     outline: 'deep',
-    search: { provider: 'local' },
+    search: {
+      provider: 'local',
+      options: {
+        miniSearch: {
+          // The many short sections of a reference would otherwise push its guide off the list.
+          searchOptions: { boostDocument: (id: string) => (id.includes('-reference.') ? 0.5 : 1) },
+        },
+      },
+    },
   },
   vite: {
     // Each page imports Vue, which is not installed in or above docs/. The pages are rendered

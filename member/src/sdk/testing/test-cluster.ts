@@ -44,7 +44,7 @@ export class TestCluster extends ConnectedCluster {
   }
 
   /**
-   * Returns a running member: n1, n2 or n3.
+   * Returns a running member: n1 (the default), n2 or n3.
    * @example
    * await testCluster.member('n2').kv.put('greeting', 'hello')
    */
