@@ -106,6 +106,10 @@ export class RpcClient {
     return this.#channel.isClosed
   }
 
+  get isLeaderless(): boolean {
+    return this.#channel.isLeaderless === true
+  }
+
   get failure(): Error | undefined {
     return this.#channel.failure
   }

@@ -176,9 +176,14 @@ export class Cluster {
     const claim = { path: `lead/${name}`, subject: `the leadership of ${JSON.stringify(name)}` }
     const isCancelled = (): boolean => options.signal?.aborted === true
     const term = async (lock: HeldLock): Promise<T> => {
-      const value = await work(lock.held)
-      if (!isCancelled()) await lock.confirm()
-      return value
+      try {
+        const value = await work(lock.held)
+        if (!isCancelled()) await lock.confirm()
+        return value
+      } catch (error) {
+        if (!isCancelled()) await lock.checkOutage(error)
+        throw error
+      }
     }
     for (;;) {
       const { loss, result } = await this.locks.hold(claim, term, options)

@@ -3,6 +3,7 @@
 import { hasCode, type RaftbaseError } from '../../../lib/errors.ts'
 import type { RpcClient } from '../client/rpc-client.ts'
 import type { CallOptions } from '../client/channel.ts'
+import { isTransient } from '../client/failures.ts'
 import { RANGE } from '../client/methods.ts'
 import { newRangeRequest } from '../wire/kv.gen.ts'
 import { changesOf } from './changes.ts'
@@ -71,6 +72,16 @@ export class HeldLock {
    */
   confirm(): Promise<void> {
     return (this.#lease.confirmation ??= this.#confirm())
+  }
+
+  /**
+   * Counts the lock as lost if its work failed because the cluster is unavailable. With a long TTL,
+   * a call times out before the lease does.
+   */
+  async checkOutage(cause: unknown): Promise<void> {
+    if (!isTransient(cause) || this.checkLoss() !== undefined) return
+    if (this.#rpc.isLeaderless) this.#lease.lose({ reason: 'unconfirmed', cause })
+    else await this.confirm()
   }
 
   /** Returns the loss, if there was one. Nothing that happens later counts as a loss. */

@@ -260,6 +260,21 @@ test.each(['lock', 'tryLock', 'semaphore'] as const)(
   },
 )
 
+test('a leader whose write times out in an outage leads again, however long its TTL', async () => {
+  const program = new Program()
+  let terms = 0
+  const work = async ({ kv }: Held): Promise<number> => {
+    if (++terms === 1) program.intercept = async () => ({ status: NO_LEADER })
+    await kv.put('k', '')
+    return terms
+  }
+  const outcome = outcomeOf(program.cluster.lead('a', work, { ttlSeconds: 60 }))
+  await program.pass(25_000)
+  program.intercept = (_method, send) => send()
+  await program.pass(10_000)
+  expect(outcome).toEqual({ value: 2 })
+})
+
 test('a leader that blocked the event loop for the whole TTL leads again', async () => {
   const program = new Program()
   const blocks = [10_000, 0]
