@@ -66,20 +66,20 @@ describe('flags', () => {
   })
 })
 
-describe('the next steps', () => {
-  const overviewOf = (conditions: string, status: object, seen: object = {}): Overview => ({
-    name: 'demo',
-    namespace: 'prod',
-    verdict: 'NeedsAttention',
-    summary: '',
-    findings: [],
-    notes: [],
-    members: [],
-    clients: [],
-    status: clusterWith(conditions, status).status,
-    ...seen,
-  })
+const overviewOf = (conditions: string, status: object, seen: object = {}): Overview => ({
+  name: 'demo',
+  namespace: 'prod',
+  verdict: 'NeedsAttention',
+  summary: '',
+  findings: [],
+  notes: [],
+  members: [],
+  clients: [],
+  status: clusterWith(conditions, status).status,
+  ...seen,
+})
 
+describe('the next steps', () => {
   test('include compaction only for a quota, also if the status does not list it', () => {
     const full = 'Degraded=True/NoSpace'
     const listed = (resource: string) => overviewOf(full, { lowSpace: [{ resource }] })

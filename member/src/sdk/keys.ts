@@ -169,7 +169,8 @@ const INCREMENT_VALIDATORS: Validators<IncrementOptions> = {
 }
 const DELETED: Validator = {
   accepted: 'text or a Uint8Array, or { prefix } for all keys with a prefix',
-  isValid: (value) => KEY.isValid(value) || (typeof value === 'object' && value !== null),
+  isValid: (value) =>
+    KEY.isValid(value) || (typeof value === 'object' && value !== null && !Array.isArray(value)),
 }
 
 export interface Written {

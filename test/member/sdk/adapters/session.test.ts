@@ -224,7 +224,7 @@ test('a failure rejects the promise, but ends no program that has dropped it', a
   await expect(broken.set('a', {})).rejects.toMatchObject({ details: { field: 'ttlSeconds' } })
   await program.cluster.close()
   void store.destroy('a')
-  await expect(store.destroy('a')).rejects.toMatchObject({ statusCode: 503 })
+  await expect(store.destroy('a')).rejects.toMatchObject({ status: 503, statusCode: 503 })
 })
 
 test('a session whose cookie has expired is not found, even before its key is deleted', async () => {

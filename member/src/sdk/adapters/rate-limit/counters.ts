@@ -164,11 +164,14 @@ export function ifUnavailable(error: unknown): undefined {
   return undefined
 }
 
-/** Express and Fastify respond with an error's `statusCode`, and may show its message. */
+/** Error handlers respond with an error's `status` or `statusCode`, and may show its message. */
 export function refusalFor(cause: unknown): unknown {
   if (!isUnavailable(cause)) return cause
   const message = 'the request was refused, because the store of the rate limiter is unavailable'
-  return Object.assign(new RaftbaseError(cause.code, message, { cause }), { statusCode: 503 })
+  return Object.assign(new RaftbaseError(cause.code, message, { cause }), {
+    status: 503,
+    statusCode: 503,
+  })
 }
 
 /** A full store cannot count either, nor can a new cluster until all its members have started. */

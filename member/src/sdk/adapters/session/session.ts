@@ -383,7 +383,7 @@ async function callBack<T>(result: Promise<T>, callback: SessionCallback<T>): Pr
   callback(null, value)
 }
 
-/** The default error handlers of Express and Fastify respond with an error's `statusCode`. */
+/** Error handlers of Express and Fastify respond with an error's `status` or `statusCode`. */
 function withStatus(error: Error): Error {
-  return isOutage(error) ? Object.assign(error, { statusCode: 503 }) : error
+  return isOutage(error) ? Object.assign(error, { status: 503, statusCode: 503 }) : error
 }
