@@ -7,5 +7,5 @@ import { hasPrograms } from '../support/tools.ts'
 import { compareWithRedis } from './support/suite.ts'
 
 describe.runIf(hasPrograms('the comparison of BullMQ', 'redis-server'))('beside Redis', () => {
-  compareWithRedis({ classes: ROOT, control: ROOT, seedCount: IS_NIGHTLY ? 50 : 2 })
+  compareWithRedis({ classes: ROOT, control: ROOT, seedCount: IS_NIGHTLY ? 50 : 6 })
 })

@@ -3,7 +3,7 @@
 
 type Json = Readonly<Record<string, unknown>>
 
-const VERSION = /spec\.version must be a version such as 0\.2\.1 or 0\.3\.0-rc\.1, without a v/
+const VERSION = /spec\.version must be a version such as 1\.2\.3 or 1\.3\.0-rc\.1, without a v/
 const HEARTBEAT = /spec\.raft\.heartbeatInterval must be 10ms to 10s, as whole ms or s/
 const TIMEOUT = /spec\.raft\.electionTimeout must be at most 50s, as whole ms or s/
 const QUANTITY =
