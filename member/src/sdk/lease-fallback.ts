@@ -84,7 +84,8 @@ export class LeaseFallback {
   }
 
   async expiry(key: Uint8Array, timeout: CallTimeout): Promise<Expiry | undefined> {
-    const request = newRangeRequest({ key, keysOnly: true })
+    // A keys-only read would not do, because etcd 3.7 leaves out its leases.
+    const request = newRangeRequest({ key })
     const { kvs } = await this.#rpc.call(RANGE, request, timeout.call)
     return this.expiryOfLease(kvs[0]?.lease ?? 0n, timeout)
   }

@@ -270,7 +270,8 @@ export class Registration {
 
   /** Writes each change of the record, and once per TTL restores a record that was deleted. */
   async #keepRecord(leaseId: bigint, signal: AbortSignal): Promise<void> {
-    const request = newRangeRequest({ key: this.#key, keysOnly: true })
+    // A keys-only read would not do, because etcd 3.7 leaves out its leases.
+    const request = newRangeRequest({ key: this.#key })
     while (!signal.aborted) {
       const isOutdated = (): boolean => this.#storedVersion !== this.#version
       await this.#changed.until(isOutdated, signal, 1000 * this.#ttlSeconds)
