@@ -13,7 +13,9 @@ export const FAULTS = ['test/faults/**/*.test.ts']
 export const ETCD_API = ['test/etcd-api/**/*.test.ts']
 export const CLIENTS = ['test/clients/**/*.test.ts']
 /** These start no process, but take too long for `make test`. */
-const LONG_SIMULATIONS = ['test/sim/{archive,deadlines,progress,discovery/discovery}.test.ts']
+const LONG_SIMULATIONS = [
+  'test/sim/{archive,deadlines,progress,simulate-machine,discovery/discovery}.test.ts',
+]
 export const INTEGRATION = [
   'test/**/*.process.test.ts',
   ...FAULTS,

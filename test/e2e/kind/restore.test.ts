@@ -101,7 +101,8 @@ test('a backup is restored from its volume and a URL, a damaged one is not', LON
   await Promise.all([restored, fetched, refused].map((one) => one.delete()))
 })
 
-test('an upgrade takes its backup before it changes a pod', LONG, async () => {
+test('an upgrade takes its backup before it changes a pod', LONG, async ({ skip }) => {
+  skip(!IS_NIGHTLY, 'nightly-kind runs this step')
   const others = { NEW_VERSION: RUN.nextVersion }
   await Promise.all([
     drill(NAMESPACE, 'Back up before an upgrade', { others }),
