@@ -95,7 +95,8 @@ test('each command takes effect once, although writes are lost, late, repeated o
 
 test('a slow program of another version gets its turn beside a busy one', async () => {
   const { member } = await emptied()
-  const busy = program(member)
+  // A write is always on its way, so the slow program also loses the first race after its claim.
+  const busy = program(member, (send) => pause(50).then(send))
   const slow = program(member, (send) => pause(200).then(send), 2)
   const tickets: unknown[] = []
   await busy.take()

@@ -32,14 +32,20 @@ export class Turns {
     for (const wake of this.#waiters) wake()
   }
 
-  /** Waits for the claims that are ahead of this program now. */
+  /**
+   * Waits for the claims that are ahead of this program now, for the longest turn at most. A renewal
+   * prolongs the wait, because an append at that moment would make the claimant lose again.
+   */
   async wait(): Promise<void> {
-    for (const [writer, endMs] of new Map(this.#claims)) {
+    const { clock } = this.#host
+    const limitMs = clock.monotonicMs() + TURN_MS.max
+    for (const writer of new Set(this.#claims.keys())) {
       if (writer === this.#writer) return
-      while (this.#claims.get(writer) === endMs) {
-        const leftMs = endMs - this.#host.clock.monotonicMs()
-        if (leftMs > 0) await pause(leftMs, undefined, this.#waiters)
-        else this.#claims.delete(writer)
+      while (this.#claims.has(writer)) {
+        const [nowMs, endMs] = [clock.monotonicMs(), this.#claims.get(writer)!]
+        if (nowMs >= endMs) this.#claims.delete(writer)
+        else if (nowMs >= limitMs) return
+        else await pause(Math.min(endMs, limitMs) - nowMs, undefined, this.#waiters)
       }
     }
   }
