@@ -28,7 +28,7 @@ const { PORT = '3000', POD_NAME } = process.env
 const { HOST = POD_NAME === undefined ? '127.0.0.1' : '0.0.0.0' } = process.env
 const MINUTE_MS = 60_000
 
-await using cluster = await openCluster()
+const cluster = await openCluster()
 
 /** Stores the value unless the key exists, and returns what the key then holds. */
 function getOrCreate(key: string, value: string): Promise<string> {
@@ -164,5 +164,6 @@ await Promise.race([stopping, cluster.closed])
 await worker.close()
 await io.close()
 await reminders.close()
+await cluster.close()
 // Under PM2, the channel to the parent would keep the process alive.
 process.channel?.unref()

@@ -1,7 +1,7 @@
 // The npm package in the ways of building and running a program that need no further tool.
 // hosts.nightly.test.ts has the others.
 
-import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { mkdtempSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -49,7 +49,7 @@ test('a bundled client takes along the libraries that its adapters load', async 
   for (const name of ['express-session', 'rate-limiter-flexible']) {
     const link = join(project.folder, 'node_modules', name)
     symlinkSync(join(MODULES, name), link)
-    onTestFinished(() => rmSync(link))
+    onTestFinished(() => unlinkSync(link))
   }
   const program = `
     import { flexibleRateLimiter } from 'raftbase/rate-limit'
