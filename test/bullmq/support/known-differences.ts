@@ -17,6 +17,9 @@ export function mustSkip({ call, args }: Step, jobId: string | undefined, lists:
     // Redis leaves parents behind whose children are in other queues.
     case 'program.obliterate':
       return has('waiting-children')
+    // Redis splits the ID of a scheduler's job at a colon, so that parent would wait forever.
+    case 'job.removeUnprocessedChildren':
+      return jobId?.startsWith('repeat:') === true && has('waiting-children', jobId)
     // Redis promotes due jobs even if it then refuses the retry.
     case 'job.moveToFailed':
       return has('delayed') && !(args[1] === 'owner' && lists['active']!.includes(jobId!))
