@@ -380,7 +380,8 @@ export class Member implements MemberView, ServingMember {
 
   transferLeader(target: MemberId | undefined, options: CallOptions): Promise<MemberId> {
     const member = { id: this.memberId, driver: this.#driver, leaderWatch: this.#leaderWatch }
-    return transferLeader(member, target, options)
+    const { clock, timers } = this.#options
+    return transferLeader({ ...member, clock, timers }, target, options)
   }
 
   changeMembership(request: MembershipRequest, call: MembershipCall): Promise<MembershipOutcome> {

@@ -11,6 +11,12 @@ export function bestSuccessor(raft: RawNode): MemberId | undefined {
   return bestVoter(raft)?.id
 }
 
+/** True for a leader that is so new that it cannot tell yet which other voters are responsive. */
+export function awaitsFirstResponse(raft: RawNode): boolean {
+  const voters = raft.status().progress.filter(({ learner }) => !learner)
+  return voters.length > 0 && voters.every((peer) => peer.match === 0 && !peer.recentlyActive)
+}
+
 /**
  * Returns the voter to take over from a leader whose disk is slow: one that has stored more than
  * the leader. Returns undefined if there is none, or if every majority needs a disk that is no
