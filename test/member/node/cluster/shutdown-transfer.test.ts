@@ -8,7 +8,7 @@ import { transferBeforeStop } from '../../../../member/src/store/node/cluster/sh
 import { LeaderWatch } from '../../../../member/src/store/node/cluster/leader-watch.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
-import { type Host, MemberCluster, watch } from '../../../support/member-cluster.ts'
+import { MemberCluster, watch } from '../../../support/member-cluster.ts'
 
 const [TARGET, OTHER] = ['0000000000000002', '0000000000000003'] as [MemberId, MemberId]
 const ELECTION_MS = 1000
@@ -69,23 +69,34 @@ test('a stopping leader does not wait if no voter can take over', async () => {
   expect((await leave({ code: 'NO_LEADER' })).attempts).toHaveLength(1)
 })
 
+/** Elects a leader to which no follower's response gets through. */
+async function justElected() {
+  const cluster = await MemberCluster.started({ count: 3 })
+  const member = cluster.followers[0]!.member!
+  await cluster.pass(100)
+  cluster.network.lose(({ type }) => type === 'MsgAppResp' || type === 'MsgHeartbeatResp')
+  const election = watch(cluster.leader.member!.transferLeader(member.memberId, { timeoutMs: 500 }))
+  await cluster.until('the election', () => election.outcome === 'done')
+  return { cluster, member }
+}
+
 test.each([
   ['transfers leadership once a follower responds', true],
   ['gives up if no follower ever responds', false],
 ])('a leader that stops right after its election %s', async (_, doesHeal) => {
-  const cluster = await MemberCluster.started({ count: 3 })
-  const [elected] = cluster.followers as [Host]
-  await cluster.pass(100)
-  cluster.network.lose(({ type }) => type === 'MsgAppResp' || type === 'MsgHeartbeatResp')
-  const election = watch(cluster.leader.member!.transferLeader(elected.id, { timeoutMs: 500 }))
-  await cluster.until('the election', () => election.outcome === 'done')
-
-  const startMs = cluster.time.monotonicMs()
-  const stop = watch(elected.member!.transferBeforeStop(5000))
+  const { cluster, member } = await justElected()
+  const stop = watch(member.transferBeforeStop(5000))
   if (doesHeal) cluster.network.lose(() => false)
-  await cluster.until('the stop', () => stop.outcome === 'done')
-  expect(elected.member!.driver.leader).not.toBe(elected.id)
-  expect(cluster.time.monotonicMs() - startMs).toBeLessThan(ELECTION_MS * (doesHeal ? 0.5 : 2))
+  await cluster.pass(ELECTION_MS * (doesHeal ? 0.2 : 1.5))
+  expect([stop.outcome, member.driver.leader === member.memberId]).toEqual(['done', false])
+})
+
+test('a new leader that has halted waits for no follower', async () => {
+  const { cluster, member } = await justElected()
+  const transfer = watch(member.transferLeader(undefined, { timeoutMs: 60_000 }))
+  member.driver.halt()
+  await cluster.pass(50)
+  expect(transfer.outcome).toBe('NO_LEADER')
 })
 
 test("a wait for a transfer's target reports who took over, or a timeout, and leaves no timer", async () => {

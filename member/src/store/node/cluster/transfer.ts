@@ -29,9 +29,8 @@ export async function transferLeader(
   const deadlineMs = clock.monotonicMs() + options.timeoutMs
   const leftMs = (): number => Math.max(0, deadlineMs - clock.monotonicMs())
   // A leader that gets no response steps down after an election timeout, which ends this wait.
-  while (target !== id && awaitsFirstResponse(driver.raft) && leftMs() > 0) {
-    await pause(timers, RESPONSE_POLL_MS)
-  }
+  const mustWait = () => target !== id && !driver.hasEnded && awaitsFirstResponse(driver.raft)
+  while (mustWait() && leftMs() > 0) await pause(timers, RESPONSE_POLL_MS)
   mustLead(member)
   const chosen = target ?? bestSuccessor(driver.raft)
   if (chosen === undefined) {

@@ -178,6 +178,10 @@ export class Driver implements TransportHandler {
     return this.#lag.leaseRefusal
   }
 
+  get hasEnded(): boolean {
+    return this.#stopped || this.#failed
+  }
+
   start(): void {
     this.#leaderHeardMs = this.#options.clock.monotonicMs()
     this.#options.ticker.start(this.#options.timers, () => this.#guard(() => this.#onTick()))
