@@ -9,6 +9,7 @@ import { Host, pause } from '../../../../member/src/sdk/adapters/bullmq/store/ho
 import { GROWTH } from '../../../../member/src/sdk/adapters/bullmq/store/space.ts'
 import { Store } from '../../../../member/src/sdk/adapters/bullmq/store/store.ts'
 import { numberKey } from '../../../../member/src/sdk/adapters/bullmq/store/table.ts'
+import { Turns } from '../../../../member/src/sdk/adapters/bullmq/store/turns.ts'
 import { ClusterHandle } from '../../../../member/src/sdk/adapters/cluster-handle.ts'
 import type { Cluster, Keys, Written } from '../../../../member/src/sdk/index.ts'
 import { startTestCluster } from '../../../../member/src/sdk/testing/testing.ts'
@@ -105,6 +106,18 @@ test('a slow program of another version gets its turn beside a busy one', async 
   await taking
   expect(tickets[0]).toBeGreaterThan(0)
 }, 60_000)
+
+test('a program that missed the end of its own turn still waits for the next claim', async () => {
+  const { member } = await emptied()
+  const options = { name: 't', timeoutMs: 60_000, logger: undefined }
+  const turns = new Turns(new Host(new ClusterHandle('test', member), options), 'self')
+  turns.note('self', '5000')
+  turns.note('other', '5000')
+  const waiting = turns.wait()
+  expect(await Promise.race([waiting, pause(1).then(() => 'waits')])).toBe('waits')
+  turns.note('other', undefined)
+  await waiting
+})
 
 test('a checkpoint that was overtaken writes no old rows', async () => {
   const { member } = await emptied()

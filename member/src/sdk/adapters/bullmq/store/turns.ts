@@ -39,6 +39,8 @@ export class Turns {
   async wait(): Promise<void> {
     const { clock } = this.#host
     const limitMs = clock.monotonicMs() + TURN_MS.max
+    // The watch may have missed the end of this program's last turn.
+    if (!this.hasClaimed) this.#claims.delete(this.#writer)
     for (const writer of new Set(this.#claims.keys())) {
       if (writer === this.#writer) return
       while (this.#claims.has(writer)) {
@@ -65,7 +67,7 @@ export class Turns {
     }
   }
 
-  succeeded(): void {
+  release(): void {
     const { kv, layout, call } = this.#host
     if (this.hasClaimed) {
       kv.delete(layout.turns + this.#writer, call).catch((error: unknown) =>

@@ -98,6 +98,9 @@ export class Writer {
       if (codeOf(error) !== 'REQUEST_TOO_LARGE') throw error
       if (calls.length === 1 && requests.length === 0) this.calls.reject(calls[0]!, error)
       else this.#halve(calls)
+    } finally {
+      // The calls for which the turn was claimed may have timed out.
+      if (this.calls.size === 0) this.#turns.release()
     }
   }
 
@@ -275,7 +278,7 @@ export class Writer {
     for (const [number, outcome] of outcomes) this.calls.resolve(number, outcome)
     if (outcomes.length === 0) return
     this.#attempts.clear()
-    this.#turns.succeeded()
+    this.#turns.release()
   }
 }
 
