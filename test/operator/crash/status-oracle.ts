@@ -243,7 +243,10 @@ export function findStatusError(
   const isStarting =
     STARTING_PHASES.includes(phase!) &&
     (not('programsReady') || not('programsStarted') || not('clientsServe'))
-  if (phase !== undefined && !isStarting && !PHASES[phase](evidence, ''))
+  // One pod is lost before the cache shows that another has returned, so the operator reaches neither.
+  const isOutOfReach =
+    phase === 'NoQuorum' && status.problem === 'Unobserved' && !truth.hasSteadyMajority(horizonMs)
+  if (phase !== undefined && !isStarting && !isOutOfReach && !PHASES[phase](evidence, ''))
     return untrue(`phase ${phase}`, phase)
   for (const { type, status: said, reason } of conditions) {
     if (said === 'Unknown' || CONDITIONS[type as ConditionType][said](evidence, reason)) continue

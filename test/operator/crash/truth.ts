@@ -67,6 +67,8 @@ export class Truth {
   #now: Facts | undefined
   /** For each fact, the last moment at which it had the opposite of its present value. */
   readonly #changed = new Map<Fact, Moment>()
+  /** The voters whose pods were up at the last sample, and since when. */
+  #upSinceMs = new Map<string, number>()
   #ofSpec: object = {}
   #ofObjects: ReturnType<typeof objectFacts> | undefined
   #before = { revision: -1, uid: '', generation: 0, edit: '', voters: '' }
@@ -113,6 +115,8 @@ export class Truth {
       if (before[fact as Fact] !== now[fact as Fact]) this.note(fact as Fact)
     // The objects of an earlier cluster of this name were unrelated to this one while they lasted.
     if (uid !== last.uid && last.uid !== '') this.note('nameTaken')
+    const up = voters.filter((name) => isUp(store.find(targetOf('v1/pods', name))))
+    this.#upSinceMs = new Map(up.map((name) => [name, this.#upSinceMs.get(name) ?? nowMs]))
     this.#now = now
     this.#ofSpec = ofSpec
     this.#before = { revision: store.revision, uid, generation, edit, voters: voters.join() }
@@ -127,6 +131,12 @@ export class Truth {
     const last = this.#changed.get(fact)
     if (last === undefined || last.atMs < since.atMs) return false
     return !(fact in this.#ofSpec) || last.generation >= since.generation
+  }
+
+  /** True if the pods of one majority have been up without a break since before `atMs`. */
+  hasSteadyMajority(atMs: number): boolean {
+    const steady = [...this.#upSinceMs.values()].filter((sinceMs) => sinceMs < atMs)
+    return 2 * steady.length > votersOf(this.#scene).length
   }
 
   toString(): string {
