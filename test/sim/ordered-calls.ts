@@ -121,6 +121,8 @@ class OrderedCalls {
   readonly #forgets: boolean
   /** The contents that each prefix may have in the end. */
   readonly #allowed = new Map<string, readonly string[]>()
+  /** The requests for which the proxy passed on only its retry's refusal (docs/calls.md#retries). */
+  readonly #masked: Buffer[] = []
 
   constructor(seed: number, { forgets }: { readonly forgets: boolean }) {
     this.#programs = new Programs(seed, { leases: true })
@@ -169,7 +171,7 @@ class OrderedCalls {
       calls.push({
         name,
         step,
-        ending: this.#outcomeOf(OPERATIONS[name]!.call(kv, step), step.options),
+        ending: this.#outcomeOf(OPERATIONS[name]!.call(kv, step), prefix, step.options),
       })
       // A transaction takes its place in the order at its commit.
       if (name === 'transaction' || this.#prng.next(5) === 0) await this.#sleep(this.#prng.next(5))
@@ -209,7 +211,7 @@ class OrderedCalls {
             async (keys) => keys.put(key, Number((await keys.get(key)).value ?? 0) + 1),
             options,
           )
-    const outcome = await this.#outcomeOf(call, options)
+    const outcome = await this.#outcomeOf(call, key, options)
     const allowed = { applied: [`${key},1`], notApplied: [''], unknown: [`${key},1`, ''] }
     this.#allowed.set(key, allowed[typeof outcome === 'string' ? outcome : 'applied'])
   }
@@ -218,7 +220,7 @@ class OrderedCalls {
     return this.#prng.next(hurriedOneIn) === 0 ? { timeoutMs: 1 + this.#prng.next(300) } : PATIENT
   }
 
-  async #outcomeOf(call: Promise<unknown>, options: CallOptions): Promise<Outcome> {
+  async #outcomeOf(call: Promise<unknown>, prefix: string, options: CallOptions): Promise<Outcome> {
     try {
       return { result: await call }
     } catch (error) {
@@ -229,7 +231,8 @@ class OrderedCalls {
       if (code === undefined) world.fail(error)
       else if (!isExcused)
         world.fail(new CheckFailure('definite result', `${code}: ${String(error)}`))
-      if (code !== 'OUTCOME_UNKNOWN') return 'notApplied'
+      const isMasked = this.#masked.some((request) => request.includes(prefix))
+      if (code !== 'OUTCOME_UNKNOWN' && !isMasked) return 'notApplied'
       this.tally.unknown++
       return 'unknown'
     }
@@ -253,7 +256,12 @@ class OrderedCalls {
       const mayRepeat = fate <= 2 || reply.message !== undefined
       if (mayRepeat && fate % 3 === 0) void repeat(prng.next(prng.next(2) === 0 ? 50 : LATE_MS_MAX))
       // It may also pass on the response to its own retry, which has certainly been sent.
-      if (fate === 4) return repeat(prng.next(50)).then((again) => (again.isUnsent ? LOST : again))
+      if (fate === 4) {
+        const again = await repeat(prng.next(50))
+        if (again.isUnsent) return LOST
+        if (again.message === undefined) this.#masked.push(Buffer.from(request))
+        return again
+      }
       if (fate > 2) return reply
       this.tally.lost++
       await this.#sleep(prng.next(500))
