@@ -212,7 +212,7 @@ export class SimCluster implements View {
   /**
    * True if the member can eventually take part. An initial member that never has must first hear
    * from enough peers with a log that every majority includes one of them, and some of those peers
-   * may have lost their disks.
+   * may have lost their disks or been removed.
    */
   canTakePart(member: SimMember): boolean {
     if (member.isGone) return false
@@ -220,7 +220,7 @@ export class SimCluster implements View {
     const started = this.members.filter(
       (other) => this.isInitialMember(other) && other.hasTakenPart,
     )
-    const left = started.filter(({ isGone }) => !isGone)
+    const left = started.filter(({ isGone, isRemoved }) => !isGone && !isRemoved)
     // Once the operator reports the cluster as formed, a majority must respond even if no member
     // has a log.
     const isFormed = this.plan.hasMembershipFile && 2 * started.length > this.plan.members

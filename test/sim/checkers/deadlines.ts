@@ -9,7 +9,7 @@
 // fixed seeds and mutants write disposable keys, under a quota of 48 KiB that makes members
 // compact.
 
-import type { RequestBody } from '../../../member/src/store/apply/request.ts'
+import { type RequestBody, TIME_LEVEL } from '../../../member/src/store/apply/request.ts'
 import type { KeyValue } from '../../../member/src/store/mvcc/store.ts'
 import {
   type AppliedEntry,
@@ -109,7 +109,9 @@ export class Deadlines implements Checker {
     if (call !== undefined) this.#noteEntry(call, index)
     if (index > this.#index) {
       this.#timeMs = decoded?.timeMs || this.#timeMs
-      if (call !== undefined || request?.type === 'expire') this.#checkTime(call, view)
+      // Below this level an older leader adds no timestamps, and the state has no time.
+      const hasTime = stateMachine.level >= TIME_LEVEL
+      if (hasTime && (call !== undefined || request?.type === 'expire')) this.#checkTime(call, view)
       const keys = new Map(this.#keys)
       if (request?.type === 'expire') for (const key of this.dueAt(this.#timeMs)) keys.delete(key)
       this.counts.expired += this.#keys.size - keys.size

@@ -106,13 +106,18 @@ export class OneCluster implements Checker {
   readonly #knownSinceMs = new Map<string, number>()
   /** The number of the disk that each member had when it became a voter. */
   readonly #disks = new Map<string, number>()
+  readonly #senders = new Set<string>()
 
   /** A former or current voter has made promises that a blank disk does not hold. */
   onMessage({ from }: PeerMessage, { members }: View): void {
     const known = this.#disks.get(from)
     const sender = members.find(({ id }) => id === from)
+    const isFirst = !this.#senders.has(from)
+    this.#senders.add(from)
     if (known === undefined || sender === undefined || known === sender.diskNumber) return
-    fail(`${sender.name} takes part with a blank disk, though it had a vote with another`)
+    // An initial member that lost its disk before its first message has promised nothing.
+    if (isFirst) this.#disks.set(from, sender.diskNumber)
+    else fail(`${sender.name} takes part with a blank disk, though it had a vote with another`)
   }
 
   onEvent(member: SimMember, { members: all }: View): void {

@@ -17,8 +17,7 @@ export class StateMachineSafety implements Checker {
 
   onEvent(member: SimMember): void {
     const { appliedIndex } = member.member!.stateMachine
-    // A member that waits to be added starts with an empty state, without even the initial members.
-    if (appliedIndex === 0 || appliedIndex % EVERY !== 0) return
+    if (appliedIndex % EVERY !== 0) return
     if (this.#seen.get(member) === appliedIndex) return
     this.#seen.set(member, appliedIndex)
     this.#compare(member)
@@ -37,6 +36,8 @@ export class StateMachineSafety implements Checker {
   #compare(member: SimMember): void {
     const { stateMachine } = member.member!
     const index = stateMachine.appliedIndex
+    // A member that waits to be added starts with an empty state, without even the initial members.
+    if (index === 0) return
     // The hash covers only readable data, so it does not always reflect the compact revision.
     const state = `${stateMachine.hash()} compacted ${stateMachine.store.compactRevision}`
     const known = this.#states.get(index)
