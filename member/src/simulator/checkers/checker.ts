@@ -45,7 +45,7 @@ export interface AppliedEntry {
   readonly decoded: DecodedRequest | undefined
   readonly result: ApplyResult | undefined
   /** The member's current state. */
-  readonly stateMachine: Pick<StateMachine, 'store' | 'alarms' | 'auth' | 'durableBytes'>
+  readonly stateMachine: Pick<StateMachine, 'store' | 'alarms' | 'auth' | 'durableBytes' | 'level'>
 }
 
 /** Something that a client has learned about its lease, or is about to do to it. */
