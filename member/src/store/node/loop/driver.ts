@@ -330,7 +330,7 @@ export class Driver implements TransportHandler {
   // The turn
 
   #schedule(): void {
-    if (this.#scheduled || this.#stopped || this.#failed) return
+    if (this.#scheduled || this.hasEnded) return
     this.#scheduled = true
     this.#isTimeSeen = false
     this.#options.timers.endOfTurn(this.#onEndOfTurn)
@@ -503,7 +503,7 @@ export class Driver implements TransportHandler {
       await this.persistedUpTo(meta.index)
       const stateMachine = await restore(chunks!)
       // failpoint: await snapshotRestored
-      if (this.#stopped || this.#failed) return
+      if (this.hasEnded) return
       applier.install(stateMachine, meta)
       this.#raft.advance({ applied: meta.index })
       this.#options.onConfChanged()
