@@ -16,7 +16,7 @@ import { type MemberProcess, ProcessCluster } from '../support/process-cluster.t
 import type { ApplicationProgram, Watched } from './support/application-program.ts'
 import { sleep } from './support/duration.ts'
 import { createMemoryCgroup } from './support/memory-cgroup.ts'
-import { readTally } from './support/tally.ts'
+import { readTally, WORKERS } from './support/tally.ts'
 
 const DAY_MS = 60_000 * Number(process.env['MINUTES'] ?? 30)
 
@@ -107,13 +107,14 @@ function statusOf({ api, name }: MemberProcess): Promise<Status> {
   return eventually(`the status of ${name}`, () => pollJson<Status>(`${api}/v1/status`))
 }
 
-async function sampleOf(member: MemberProcess) {
+async function sampleOf(member: MemberProcess, programs: Programs) {
   const { keyCount, quotaUsedBytes } = await statusOf(member)
   const sizes = readdirSync(member.dataDir, { recursive: true, encoding: 'utf8' }).map(
     (name) => statSync(join(member.dataDir, name), { throwIfNoEntry: false })?.size ?? 0,
   )
   return {
-    keys: keyCount!,
+    // Each worker of each program leaves a counter, which expectExactCounts reads at the end.
+    keys: keyCount! - WORKERS * programs.started.length,
     quotaUsedMib: quotaUsedBytes! / MIB,
     diskMib: sum(sizes) / MIB,
     memoryMib: memoryOf(member.child!.pid!).anonymousMb,
@@ -187,7 +188,7 @@ test('sessions, rate limits, a lock and a watch run for ever in the same space',
     for (let second = 0; second < SECONDS_BETWEEN_FAULTS; second++) {
       await sleep(1000)
       if (cluster.running.length < 3) throw new Error(`a program ended\n${cluster.outputs()}`)
-      samples.push(await sampleOf(survivor))
+      samples.push(await sampleOf(survivor, programs))
     }
     const leader = await leaderToStop(cluster)
     await (round % 3 === 0 ? programs.stop(leader) : cluster.kill(leader))
