@@ -58,6 +58,8 @@ function program(member: Cluster, network: Network = (send) => send(), version =
   store.retain()
   onTestFinished(() => store.release())
   return {
+    kv,
+    store,
     take: async () => (await store.execute({ name: 'take', queue: '', args: version })).value,
     checkpoint: () => store.freeSpace(),
     tickets: () =>
@@ -138,6 +140,28 @@ test('a checkpoint that was overtaken writes no old rows', async () => {
   thawed.resolve()
   await overtaken
   expect(await program(member).take()).toBe(2)
+}, 60_000)
+
+test('a query does not combine its cached rows with those of a newer checkpoint', async () => {
+  const { member } = await emptied()
+  const writer = program(member)
+  await writer.take()
+  await writer.checkpoint()
+  // The reader's watch delivers nothing, as if it lagged.
+  const watch: Cluster['watch'] = (options) => member.watch({ ...options, prefix: 'other/' })
+  const { kv, store } = program({ kv: member.kv, watch } as Cluster)
+  expect(await store.query((draft) => draft.get('counter', 'next'))).toBe(1)
+  let overtaking: Promise<void> | undefined
+  kv.get = async (key: string) => {
+    if (key === `machine/t/row/ticket/${numberKey(1)}`)
+      await (overtaking ??= writer.take().then(writer.checkpoint))
+    return member.kv.get(key)
+  }
+  const rows = await store.query((draft) => ({
+    next: draft.get('counter', 'next'),
+    ticket: draft.get('ticket', numberKey(1)),
+  }))
+  expect(rows).toEqual({ next: 2, ticket: 1 })
 }, 60_000)
 
 test('a journal with a missing entry or of a newer format is refused', async () => {

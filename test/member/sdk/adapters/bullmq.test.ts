@@ -39,6 +39,18 @@ test('a bulk with a job that is too large adds none', async () => {
   expect(await queue.getJobCountByTypes()).toBe(0)
 }, 60_000)
 
+test('retryJobs retries each job once, although it fails again before the last step', async () => {
+  const { queue } = await started(() => Promise.reject(new Error('failed')))
+  const jobs = await queue.addBulk(Array.from({ length: 20 }, () => ({ name: 'job', data: {} })))
+  const allFailed = () =>
+    expect.poll(() => queue.getFailedCount(), { timeout: 30_000 }).toBe(jobs.length)
+  await allFailed()
+  await queue.retryJobs({ count: 1 })
+  await allFailed()
+  const attempts = (await queue.getFailed()).map(({ attemptsMade }) => attemptsMade)
+  expect(attempts).toEqual(jobs.map(() => 2))
+}, 60_000)
+
 test('a worker whose result does not fit warns, and completes the job once there is space', async () => {
   const warned = Promise.withResolvers<string>()
   const logger = { info() {}, warn: (_: object, message: string) => warned.resolve(message) }
