@@ -226,8 +226,8 @@ client-programs: $(INSTALLED)
 
 .PHONY: s3-server
 s3-server: $(INSTALLED) ## build the S3 server that the tests of backups run against; needs go
-	@CGO_ENABLED=0 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-s3 \
-	  go install -trimpath -ldflags='-s -w' github.com/versity/versitygw/cmd/versitygw@v1.8.0
+	@CGO_ENABLED=0 GOGC=400 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-s3 \
+	  go install -trimpath -gcflags=all=-dwarf=false -ldflags='-s -w' github.com/versity/versitygw/cmd/versitygw@v1.8.0
 
 .PHONY: npm-registry
 npm-registry: $(INSTALLED) ## install the npm registry that nightly-release publishes to
