@@ -37,8 +37,8 @@ export function project(name: string, config: ProjectConfig): { test: ProjectCon
     test: {
       ...NATIVE_MODULES,
       name,
-      // This is more than a small machine has cores, because many tests wait.
-      maxWorkers: 4,
+      // Many tests wait, so this is more than two cores. A fourth worker only prolongs their background load.
+      maxWorkers: 3,
       testTimeout: 3 * DEADLINE_MS,
       hookTimeout: 3 * DEADLINE_MS,
       expect: { poll: { timeout: DEADLINE_MS } },
