@@ -50,7 +50,7 @@ async function runs(one: RaftCluster, version: string): Promise<void> {
   // The status may briefly describe the previous spec, so check the pods' images too.
   const wanted = `raftbase/member:${version}`
   await waitFor(
-    { what: `every pod to run ${version}`, timeoutMs: ROLLED_MS_MAX, periodMs: 200 },
+    { what: `every pod to run ${version}`, timeoutMs: ROLLED_MS_MAX, periodMs: 2000 },
     async () => {
       const seen = await one.get()
       const images = await imagesOf(one)

@@ -75,7 +75,7 @@ export class ClusterWriter {
   async acknowledges(count: number, timeoutMs = 180_000): Promise<WriterReport> {
     let goal: number | undefined
     return waitFor(
-      { what: `${count} more acknowledged writes`, timeoutMs, periodMs: 250 },
+      { what: `${count} more acknowledged writes`, timeoutMs, periodMs: 1000 },
       async () => {
         const report = await this.report()
         goal ??= report.acknowledged + count

@@ -91,7 +91,8 @@ export function watchObject(watched: {
   readonly columns: string
 }): WatchedCommand {
   const { namespace, kind, name, columns } = watched
-  const object = ['get', kind, name, '--namespace', namespace]
+  // With a selector, the object need not exist yet.
+  const object = ['get', kind, `--field-selector=metadata.name=${name}`, '--namespace', namespace]
   const output = ['--output', `jsonpath=${columns}{"\\n"}`]
   return new WatchedCommand([...object, '--watch', '--output-watch-events', ...output])
 }
@@ -116,13 +117,17 @@ export class WatchedCommand {
     })
   }
 
+  get hasEnded(): boolean {
+    return this.#child.exitCode !== null
+  }
+
   /** Resolves once the command has exited by itself and its last line has arrived. */
   async ends(): Promise<void> {
     await this.#closed
   }
 
   async stop(): Promise<void> {
-    if (this.#child.exitCode !== null) return
+    if (this.hasEnded) return
     this.#child.kill('SIGKILL')
     await this.#closed
   }

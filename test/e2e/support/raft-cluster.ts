@@ -1,7 +1,7 @@
 // One RaftCluster of a scenario, seen as its user sees it: only through kubectl.
 
 import type { ApplicationStatus, ArchiveStatus } from '../../../operator/src/api/crd-types.gen.ts'
-import { apply, getObject, kubectl, listObjects } from './kubectl.ts'
+import { apply, getObject, kubectl, listObjects, watchObject } from './kubectl.ts'
 import { VERSION } from '../../../member/src/version.ts'
 import { waitFor } from './wait.ts'
 
@@ -46,6 +46,11 @@ export interface RaftClusterObject {
     readonly certificates?: readonly { readonly role: string; readonly notAfter: string }[]
     readonly conditions?: readonly Condition[]
   }
+}
+
+interface WatchEvent {
+  readonly type?: string
+  readonly object?: RaftClusterObject
 }
 
 export interface PodObject {
@@ -204,10 +209,20 @@ export class RaftCluster {
     timeoutMs: number,
     test: (cluster: RaftClusterObject) => boolean,
   ): Promise<RaftClusterObject> {
-    return waitFor({ what, timeoutMs, periodMs: 200 }, async () => {
-      const cluster = await this.get()
-      return cluster !== undefined && test(cluster) ? cluster : { notYet: cluster?.status }
-    })
+    // Starting kubectl for each poll would take much of a core away from the cluster.
+    const { namespace, name } = this
+    const watched = { namespace, kind: 'raftcluster', name, columns: '{@}' }
+    let watch = watchObject(watched)
+    try {
+      return await waitFor({ what, timeoutMs }, async () => {
+        if (watch.hasEnded) watch = watchObject(watched)
+        const event = JSON.parse(watch.lines.at(-1)?.text ?? '{}') as WatchEvent
+        const cluster = event.type === 'DELETED' ? undefined : event.object
+        return cluster !== undefined && test(cluster) ? cluster : { notYet: cluster?.status }
+      })
+    } finally {
+      await watch.stop()
+    }
   }
 
   /** Deletes the RaftCluster, and waits until it is gone. */
