@@ -45,6 +45,9 @@ export function lineAt(text: string, offset: number): number {
 const BEFORE_REGEX =
   /(?:^|[([{,;:=!&|?+\-*%~^<>]|\b(?:return|typeof|case|in|of|do|else|await|yield))\s*$/
 
+/** A run of characters that begin no comment, string or block. */
+const ORDINARY = /[^/'"`{}]*/y
+
 function blank(text: string): string {
   const out: string[] = []
   /** Depth of braces inside each template literal whose `${` is open. */
@@ -90,7 +93,8 @@ function blank(text: string): string {
     } else {
       if (templates.length > 0 && char === '{') templates[templates.length - 1]!++
       if (templates.length > 0 && char === '}') templates[templates.length - 1]!--
-      keep(1)
+      ORDINARY.lastIndex = i + 1
+      keep(1 + ORDINARY.exec(text)![0].length)
     }
   }
   return out.join('')
