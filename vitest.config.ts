@@ -2,6 +2,7 @@
 // projects unit, isolated and smoke; integration and package have a make target each.
 
 import { defineConfig } from 'vitest/config'
+import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import { QUICK_FLAGS } from './test/support/quick-node.ts'
 import { resultReporters } from './test/support/reporters.ts'
 import {
@@ -19,6 +20,16 @@ import {
 
 const setupFiles = ['test/support/no-processes.ts']
 
+/** Vitest starts small files last, so the run would end with the simulator alone on one core. */
+class SimulationsFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const place = ({ moduleId }: TestSpecification) => (moduleId.includes('/test/sim/') ? 0 : 1)
+    return (await super.sort(files)).toSorted(
+      (a, b) => a.project.name.localeCompare(b.project.name) || place(a) - place(b),
+    )
+  }
+}
+
 export default defineConfig({
   test: {
     ...resultReporters(),
@@ -27,6 +38,7 @@ export default defineConfig({
     testNamePattern: WITHOUT_NIGHTLY_MARK,
     // With a cache, the order of the files would depend on the run before.
     cache: false,
+    sequence: { sequencer: SimulationsFirst },
     projects: [
       project('unit', {
         include: ALL,
