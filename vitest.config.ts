@@ -20,10 +20,11 @@ import {
 
 const setupFiles = ['test/support/no-processes.ts']
 
+const place = ({ moduleId }: TestSpecification) => (moduleId.includes('/test/sim/') ? 0 : 1)
+
 /** Vitest starts small files last, so the run would end with the simulator alone on one core. */
 class SimulationsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const place = ({ moduleId }: TestSpecification) => (moduleId.includes('/test/sim/') ? 0 : 1)
     return (await super.sort(files)).toSorted(
       (a, b) => a.project.name.localeCompare(b.project.name) || place(a) - place(b),
     )
