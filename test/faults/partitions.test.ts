@@ -51,12 +51,15 @@ test('partitions recover from stopped, killed and paused programs and members, a
   await sleep(1000 * TTL_SECONDS + 500)
   expect(programs.eventsOf('started')).toHaveLength(startsBefore)
 
+  const heldWhenPaused = programs.partitionsOf(b)
   c.kill('SIGKILL')
   b.kill('SIGSTOP')
   await expectOnly(a)
   b.kill('SIGCONT')
   await expectOnly(a, b)
-  expect(programs.eventsOf('fenced')).not.toEqual([])
+  await expect
+    .poll(() => programs.eventsOf('fenced').map(({ partition }) => partition))
+    .toEqual(expect.arrayContaining(heldWhenPaused))
 
   await cluster.kill(cluster.running[0]!)
   await expect.poll(() => [a, b].flatMap((child) => programs.partitionsOf(child))).toEqual([])

@@ -12,7 +12,7 @@ export interface PartitionProgram {
   readonly count: number
   readonly ttlSeconds: number
   readonly clients: number
-  /** The work writes this often, and once more after its signal has aborted. */
+  /** The work writes this often, until a write begun after its signal aborted is applied or fenced. */
   readonly writeMs?: number
 }
 
@@ -37,14 +37,18 @@ async function work({ partition, token, signal, kv }: HeldPartition): Promise<vo
   tell('started')
   const aborted = once(signal, 'abort').then(() => tell('aborted'))
   if (writeMs === undefined) return aborted
-  while (!signal.aborted) {
+  for (;;) {
     await sleep(writeMs)
+    // A write that is in flight when the signal aborts may have been applied before the loss.
+    const isLate = signal.aborted
     try {
       tell('written', (await kv.put(`state/${partition}`, token, { timeoutMs: 2000 })).revision)
     } catch (error) {
       if (!(error instanceof RaftbaseError)) throw error
-      if (error.code === 'LOCK_LOST') tell('fenced')
+      if (error.code !== 'LOCK_LOST') continue
+      tell('fenced')
     }
+    if (isLate) return
   }
 }
 
