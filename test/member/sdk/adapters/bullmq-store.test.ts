@@ -121,29 +121,39 @@ test('a program that missed the end of its own turn still waits for the next cla
   await waiting
 })
 
-test('a program whose call has timed out gives up its turn', async () => {
-  const { member } = await emptied()
-  const rival = program(member, undefined, 2)
-  let claim: unknown
-  const { kv, store, take } = program(member, async (send, [key]) => {
-    const { turns, entries } = store.host.layout
-    if (String(key).startsWith(turns)) claim = key
-    if (!String(key).startsWith(entries)) return send()
-    // Every append loses, and the call times out during the first one after the claim.
-    if (claim !== undefined) {
+test.for(['during an attempt', 'between two attempts'])(
+  'a program whose call times out %s gives up its turn',
+  { timeout: 60_000 },
+  async (moment) => {
+    const { member } = await emptied()
+    const rival = program(member, undefined, 2)
+    let claim: unknown
+    const timeOut = async () => {
       Object.assign(store.host, { timeoutMs: 0 })
       await Promise.allSettled([taking])
     }
-    await rival.take()
-    return send()
-  })
-  // The claim would also expire, so its absence would prove nothing.
-  const deleted: unknown[] = []
-  kv.delete = (key: string) => member.kv.delete(key).finally(() => deleted.push(key))
-  const taking: Promise<unknown> = take()
-  await expect(taking).rejects.toMatchObject({ cause: { code: 'TIMEOUT' } })
-  await expect.poll(() => deleted, { timeout: 20_000 }).toContain(claim)
-}, 60_000)
+    const { kv, store, take } = program(member, async (send, [key]) => {
+      const { turns, entries } = store.host.layout
+      if (String(key).startsWith(turns)) claim = key
+      if (!String(key).startsWith(entries)) return send()
+      // Every append loses, until the first one after the claim.
+      if (claim === undefined) await rival.take()
+      else if (moment === 'during an attempt') await timeOut().then(rival.take)
+      else {
+        // The store reads before it tries again.
+        kv.get = (name) => timeOut().then(() => member.kv.get(name))
+        throw new RaftbaseError('NO_LEADER', 'the cluster has no leader')
+      }
+      return send()
+    })
+    // The claim would also expire, so its absence would prove nothing.
+    const deleted: unknown[] = []
+    kv.delete = (key: string) => member.kv.delete(key).finally(() => deleted.push(key))
+    const taking: Promise<unknown> = take()
+    await expect(taking).rejects.toMatchObject({ cause: { code: 'TIMEOUT' } })
+    await expect.poll(() => deleted, { timeout: 20_000 }).toContain(claim)
+  },
+)
 
 test('a checkpoint that was overtaken writes no old rows', async () => {
   const { member } = await emptied()

@@ -129,6 +129,7 @@ export class Store {
         this.#fail(this.#queries, error)
         await pause(RETRY_MS)
       }
+      this.#writer.releaseUnusedTurn()
     }
     this.#isRunning = false
     await this.#maybeClose()

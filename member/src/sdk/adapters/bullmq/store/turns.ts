@@ -68,8 +68,8 @@ export class Turns {
   }
 
   release(): void {
-    const { kv, layout, call } = this.#host
     if (this.hasClaimed) {
+      const { kv, layout, call } = this.#host
       kv.delete(layout.turns + this.#writer, call).catch((error: unknown) =>
         this.#host.report('end its turn', error),
       )

@@ -98,10 +98,12 @@ export class Writer {
       if (codeOf(error) !== 'REQUEST_TOO_LARGE') throw error
       if (calls.length === 1 && requests.length === 0) this.calls.reject(calls[0]!, error)
       else this.#halve(calls)
-    } finally {
-      // The calls for which the turn was claimed may have timed out.
-      if (this.calls.size === 0) this.#turns.release()
     }
+  }
+
+  /** The calls for which a turn was claimed may have failed or timed out. */
+  releaseUnusedTurn(): void {
+    if (this.calls.size === 0) this.#turns.release()
   }
 
   get #isLastWriter(): boolean {
