@@ -118,7 +118,7 @@ export class WatchedCommand {
   }
 
   get hasEnded(): boolean {
-    return this.#child.exitCode !== null
+    return this.#child.exitCode !== null || this.#child.signalCode !== null
   }
 
   /** Resolves once the command has exited by itself and its last line has arrived. */

@@ -150,7 +150,8 @@ test.for(['during an attempt', 'between two attempts'])(
     const deleted: unknown[] = []
     kv.delete = (key: string) => member.kv.delete(key).finally(() => deleted.push(key))
     const taking: Promise<unknown> = take()
-    await expect(taking).rejects.toMatchObject({ cause: { code: 'TIMEOUT' } })
+    // The code is TIMEOUT, or OUTCOME_UNKNOWN if the program had asked its rival to run the call.
+    await expect(taking).rejects.toThrow('the queue did not respond')
     await expect.poll(() => deleted, { timeout: 20_000 }).toContain(claim)
   },
 )
