@@ -107,7 +107,7 @@ class Instance extends OpenedClient {
           // The thread decides how often a warning may be repeated.
           if (message.type === 'warning') warner(logger)('', message.message)
           if (message.type !== 'route') return
-          isOpen ||= message.route.isServed
+          isOpen ||= message.route.isOpen
           channel.follow(message.route)
           this.registration.setKind(message.isMember ? 'member' : 'client')
         },

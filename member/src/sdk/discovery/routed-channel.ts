@@ -25,12 +25,12 @@ export class RoutedChannel implements Channel {
   readonly access: Access
   readonly rpc: RpcClient
   readonly #served = Promise.withResolvers<void>()
-  /** Resolves when a voter serves for the first time. */
+  /** Resolves when the program may begin. */
   readonly served = this.#served.promise
   readonly #inner: Http2Channel
   readonly #source: RouteSource | undefined
   #stopSource: (() => void) | undefined
-  #route: Route = { endpoints: [], isServed: false, problem: undefined }
+  #route: Route = { endpoints: [], isServed: false, isOpen: false, problem: undefined }
 
   /** `source` starts with the first call, or with `start`. */
   constructor(tls: InstanceTls, account: Account | undefined, source?: RouteSource) {
@@ -61,7 +61,7 @@ export class RoutedChannel implements Channel {
   follow(route: Route): void {
     this.#route = route
     if (route.endpoints.length > 0) this.#inner.redirect({ endpoints: route.endpoints })
-    if (route.isServed) this.#served.resolve()
+    if (route.isOpen) this.#served.resolve()
   }
 
   call(path: string, request: Uint8Array, options: SendOptions): Promise<Reply> {

@@ -9,6 +9,7 @@ import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { isLoopback } from '../../config/address.ts'
 import { type Identity, identityOf } from '../../store/node/identity.ts'
 import type { Assignment } from '../../store/node/start/start-plan.ts'
+import { VERSION } from '../../version.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import { placeholderUrlOf, splitAddress, urlOf } from './addresses.ts'
 import { type CreatePolicy, decide, type Step, viewOf } from './decide.ts'
@@ -22,6 +23,7 @@ import {
   type Phase,
   type Report,
   reportsOf,
+  type StopCause,
   survivorsOf,
   votersOf,
 } from './report.ts'
@@ -94,12 +96,23 @@ export class Agent {
     return this.#report
   }
 
+  /** The latest reports of this cluster's instances, including this one. */
+  get clusterReports(): readonly Report[] {
+    const { contacts } = this.#survey.surroundings
+    return inCluster(reportsOf(contacts, this.#report), this.#report.cluster)
+  }
+
+  /** True while a closed instance stays until it is killed, because the data depends on it. */
+  get isLastCopy(): boolean {
+    return false
+  }
+
   greeted(greeting: Greeting, address: string): void {
     if (greeting.id !== this.#process.id) this.#survey.greeted(greeting, address)
   }
 
   /** Begins to hand over this instance's seat. The member runs until then, or until `close`. */
-  beginStop(): void {
+  beginStop(_cause: StopCause = 'close'): void {
     if (this.#phase === 'running') this.#phase = 'stopping'
     this.#wake()
   }
@@ -180,6 +193,7 @@ export class Agent {
     return {
       ...this.#process,
       ...facts,
+      release: VERSION,
       name: this.#identity?.name ?? this.#unusedName,
       phase: this.#phase,
       fitness: isUnfit ? 'unfit' : this.#losses.isWaiting(nowMs) ? 'resting' : 'fit',

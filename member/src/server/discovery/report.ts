@@ -7,6 +7,12 @@ import type { MemberId } from '../../wire/raft-types.ts'
 /** The program of a `stopping` instance has had a signal. That of a `closed` one makes no more calls. */
 export type Phase = 'running' | 'stopping' | 'closed'
 
+/**
+ * Why an instance stops. After a `signal`, the platform or a person ends the process in time.
+ * Without one, the program has called `close`, or it is in its `exit`, which includes a crash.
+ */
+export type StopCause = 'signal' | 'close' | 'exit'
+
 /** A cluster that is about to be created. Its ID follows from these fields. */
 export interface Founding {
   readonly token: string
@@ -21,6 +27,8 @@ export interface Report {
   readonly version: number
   /** The name of the program, as `HOST/PID`. */
   readonly program: string
+  /** The version of raftbase. 0.5.0 sends none. */
+  readonly release?: string
   /** The name of this instance's member, or the unused name that its next member would get. */
   readonly name: string
   readonly phase: Phase

@@ -14,6 +14,8 @@ export interface Route {
   /** The client URLs of the voters that serve or, if none does, of those that run. */
   readonly endpoints: readonly string[]
   readonly isServed: boolean
+  /** True if the cluster serves, and `openCluster()` has nothing else to wait for. */
+  readonly isOpen: boolean
   /** The most likely reason why the cluster does not serve. */
   readonly problem: string | undefined
 }
@@ -29,7 +31,7 @@ export function routeOf(
   const isServed = serving.length > 0
   const urls = (isServed ? serving : waiting).map(({ address }) => urlOf(address, 'client'))
   const problem = isServed ? undefined : problems[0]?.message
-  return { endpoints: urls.toSorted(), isServed, problem }
+  return { endpoints: urls.toSorted(), isServed, isOpen: isServed, problem }
 }
 
 export interface LocatorOptions {
