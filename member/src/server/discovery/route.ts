@@ -41,6 +41,8 @@ export interface LocatorOptions {
   readonly clock: Clock
   readonly timers: Timers
   readonly warn: Warn
+  /** A worker opens only after the worker at this address, which runs its machine's agent. */
+  readonly sibling?: string
   /** This is called often, whether or not the route has changed. */
   readonly onRoute: (route: Route) => void
 }
