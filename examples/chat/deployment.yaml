@@ -1,4 +1,5 @@
-# The chat without the operator. Create its secret first:
+# The chat without the operator or kept volumes. Its data ends with its pods, so prefer statefulset.yaml.
+# Create its secret first:
 #   kubectl create secret generic chat --from-literal=RAFTBASE_SECRET=$(openssl rand -hex 32)
 apiVersion: v1
 kind: Service
@@ -16,6 +17,10 @@ metadata:
   name: chat
 spec:
   replicas: 3
+  minReadySeconds: 10
+  # An old pod is deleted only after a new one has a copy of the data.
+  strategy:
+    rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
   selector:
     matchLabels: { app: chat }
   template:
@@ -31,16 +36,21 @@ spec:
       containers:
         - name: chat
           image: raftbase/chat:dev
-          imagePullPolicy: Never
           env:
             - { name: RAFTBASE_DISCOVER, value: chat-instances }
           envFrom:
             - secretRef: { name: chat }
+          # The chat opens this port after openCluster() has resolved.
           readinessProbe:
             tcpSocket: { port: 3000 }
             periodSeconds: 2
+          volumeMounts:
+            - { name: data, mountPath: /app/data }
+      # Unlike a container's own files, an emptyDir outlasts a crash.
+      volumes:
+        - { name: data, emptyDir: {} }
 ---
-# The pods have no volumes, so the drain of a node must not evict them all at once.
+# Drains must not evict a majority of the voters at once.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -14,9 +14,9 @@ import {
 } from '../support/chat-deploys.ts'
 
 const env = { RAFTBASE_SECRET: randomBytes(32).toString('hex') }
-/** Each is laid over the example's compose.yaml. The host name hides the service's name in /etc/hosts. */
+/** Each is laid over the example's compose.yaml. The host name hides the service's alias in /etc/hosts. */
 const DISKS = {
-  'a shared volume': 'services: { chat: { hostname: chat } }',
+  'a shared volume': 'services: { chat: { hostname: chat-instances } }',
   'volumes of their own': 'services: { chat: { volumes: !override [/app/data] } }',
   'no disks': 'services: { chat: { volumes: !reset [] } }',
 }
