@@ -3,7 +3,7 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { WAIT_MS_MAX } from '../../../member/src/server/discovery/decide.ts'
+import { WAIT_MS_MAX } from '../../../member/src/server/discovery/leaving.ts'
 import { newSecret, Platform } from './platform.ts'
 
 test('instances without disks are replaced one by one and all at once, and no call fails', async () => {

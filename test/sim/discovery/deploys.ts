@@ -5,10 +5,14 @@ import type { Platform, Scenario } from './platform.ts'
 
 const SETTLE_MS = 8000
 
-/** A platform goes on as soon as the new programs serve, whatever the seats are doing. */
-function ready(platform: Platform, started: readonly Instance[]): Promise<void> {
-  const isReady = () => started.every(({ life }) => life!.route?.isServed)
-  return platform.until('the new instances serve', SETTLE_MS, isReady)
+/** A platform goes on as soon as the new programs open, whatever the seats are doing. */
+export function ready(
+  platform: Platform,
+  started: readonly Instance[],
+  withinMs = SETTLE_MS,
+): Promise<void> {
+  const isReady = () => started.every(({ isOpen }) => isOpen)
+  return platform.until('the new instances open', withinMs, isReady)
 }
 
 export const DEPLOYS = {
@@ -46,7 +50,17 @@ export const DEPLOYS = {
   async 'everything restarts at other addresses'(platform) {
     const { running, prng } = platform
     for (const instance of running) instance.terminate({ lingerMs: prng.next(400) })
-    await platform.stop(running, platform.settings.keepsDisk ? 5000 : 10_000)
+    if (!platform.settings.keepsDisk) {
+      await platform.pass(9000)
+      const left = running.filter(({ life }) => life)
+      platform.expect('the last copies stay', left.length > 0)
+      platform.expect(
+        'only voters stay',
+        left.every(({ member }) => member?.isLearner === false),
+      )
+      for (const instance of left) instance.kill()
+    }
+    await platform.stop(running, 5000)
     for (const instance of platform.shuffled(running)) instance.start()
     await platform.settle(SETTLE_MS)
   },

@@ -14,6 +14,7 @@ const FIXED_SEEDS: Partial<Record<ScenarioName, readonly number[]>> = {
   'the number of voters rises and falls with the setting': [],
   'a member that keeps failing is started less and less often': [],
   'random deploys': [],
+  'an instance that gets no copy says so, and opens after a minute': [],
   'a dead voter keeps its seat while there is no candidate': [],
   'a voter with a disk restarts at once beside a client without one': [],
   'a voter that only answers discovery is replaced, and discards its data': [],

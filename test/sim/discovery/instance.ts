@@ -1,5 +1,5 @@
 // One simulated instance: a disk, and the processes that run on it one after another. Each process
-// has the production agent and member, wired as sdk/discovery/thread.ts wires them.
+// has the production agent and member, wired as sdk/discovery/instance-host.ts wires them.
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -9,7 +9,7 @@ import { urlOf } from '../../../member/src/server/discovery/addresses.ts'
 import { Agent } from '../../../member/src/server/discovery/agent.ts'
 import type { CreatePolicy } from '../../../member/src/server/discovery/decide.ts'
 import { InstanceDirectory } from '../../../member/src/server/discovery/directory.ts'
-import type { Report } from '../../../member/src/server/discovery/report.ts'
+import type { Report, StopCause } from '../../../member/src/server/discovery/report.ts'
 import type { Route } from '../../../member/src/server/discovery/route.ts'
 import type { StartedMember } from '../../../member/src/server/discovery/seat-holder.ts'
 import type { DiscoveryNetwork } from '../../../member/src/server/discovery/survey.ts'
@@ -52,6 +52,8 @@ export interface InstanceSettings {
   readonly create: CreatePolicy
   readonly names: readonly string[]
   readonly hasLongGrace?: boolean
+  /** The program takes this long to call `openCluster()`. */
+  readonly startMs?: number
 }
 
 /** What instances and their programs need from the platform. */
@@ -89,6 +91,8 @@ export interface Life {
   readonly log: Logger
   agent?: Agent
   route?: Route
+  /** True once `openCluster()` has resolved. */
+  isOpen?: boolean
   member?: Member | undefined
   transport?: SimTransport
   isDraining?: boolean
@@ -128,6 +132,10 @@ export class Instance {
     return this.life?.agent?.report
   }
 
+  get isOpen(): boolean {
+    return this.life?.isOpen === true
+  }
+
   get member(): Member | undefined {
     return this.life?.member
   }
@@ -162,14 +170,14 @@ export class Instance {
     else this.disk.fs.losePower(survival)
   }
 
-  /** Sends SIGTERM, and SIGKILL after `graceMs`. The program goes on for `lingerMs`. */
-  terminate({ lingerMs = 0, graceMs = 10_000 } = {}): void {
+  /** Stops the program, which goes on for `lingerMs`, and sends SIGKILL after `graceMs`. */
+  terminate({ lingerMs = 0, graceMs = 10_000, cause = 'signal' as StopCause } = {}): void {
     const { life } = this
     const { world, trace, rules } = this.#platform
     if (life === undefined || life.closesAtMs !== undefined) return
-    trace.log(this.name, 'gets SIGTERM')
+    trace.log(this.name, `stops (${cause})`)
     life.closesAtMs = world.nowMs + lingerMs
-    life.agent?.beginStop()
+    life.agent?.beginStop(cause)
     this.#platform.after(graceMs, () => {
       if (this.life !== life) return
       rules.onDisruption(`${this.name} outlasts its grace period`)
@@ -182,7 +190,7 @@ export class Instance {
     const { prng, newId } = platform
     const common = { clock: life.process, timers: life.process, log: life.log }
     const { keepsDisk, voterCount, ...settings } = this.settings
-    await life.process.sleep(1 + prng.next(100))
+    await life.process.sleep((settings.startMs ?? 1) + prng.next(100))
     const { fs, root: path } = this.disk
     await fs.makeDirectory(path)
     const survivor = new Survivor({ ...common, fs, prng, segmentBytes: SETTINGS.segmentBytes })
@@ -201,10 +209,13 @@ export class Instance {
         this.warnings.add(kind)
         platform.trace.log(this.name, `warns: ${message}`)
       },
-      onRoute: (route) => (life.route = route),
+      onRoute: (route) => {
+        life.route = route
+        life.isOpen ||= route.isOpen
+      },
       startMember: (assignment) => this.#startMember(life, assignment),
     })
-    if (life.closesAtMs !== undefined) life.agent.beginStop()
+    if (life.closesAtMs !== undefined) life.agent.beginStop('signal')
     await platform.runProgram(this)
     await life.agent.close()
     if (life.process.isAlive) this.kill()

@@ -187,7 +187,7 @@ export class Platform {
   /** True if all instances are served by one cluster, which has as many voters as it can have. */
   get isSettled(): boolean {
     const { running } = this
-    if (!running.every(({ life }) => life!.route?.isServed)) return false
+    if (!running.every(({ life }) => life!.route?.isOpen)) return false
     const { member, report } = this.byRole[0]
     if (member === undefined || report!.member?.role !== 'leader') return false
     const { voters, votersOutgoing, learners } = member.stateMachine.confState
@@ -195,8 +195,9 @@ export class Platform {
     const fit = running.filter(({ defect }) => defect === undefined)
     const seated = fit.filter((one) => one.report!.memberId !== undefined)
     const voting = seated.filter((one) => voters.includes(one.report!.memberId!))
-    const counts = [voters.length, voting.length, seated.length]
-    const isFull = learners.length === 0 && counts.every((count) => count === wanted)
+    const counts = [voters.length, voting.length, seated.length - learners.length]
+    const sparesMax = voting.every(({ settings }) => settings.keepsDisk) ? 0 : wanted
+    const isFull = learners.length <= sparesMax && counts.every((count) => count === wanted)
     return (
       running.every((one) => one.report!.cluster === report!.cluster) &&
       voting.every((one) => isServing(one.report)) &&
@@ -254,9 +255,9 @@ export class Platform {
       ask: async (address, greeting) => {
         const report = await this.#call(from, address, 'discovery', (to) => {
           if (greeting !== undefined) to.life?.agent?.greeted(greeting, from.address!)
-          return to.report
+          return to.report ?? ({ kind: 'silent', detail: 'ECONNREFUSED' } as const)
         })
-        return report === undefined ? { kind: 'silent', detail: 'no answer' } : { ...report }
+        return report === undefined ? { kind: 'silent', detail: 'TIMEOUT' } : { ...report }
       },
     }
   }

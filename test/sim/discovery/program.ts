@@ -11,11 +11,9 @@ const RETRY_MS = 50
 export async function runProgram(platform: Host, instance: Instance): Promise<void> {
   const { world, prng, rules } = platform
   const life = instance.life!
-  let isOpen = false
   while (world.nowMs < (life.closesAtMs ?? Infinity)) {
-    isOpen ||= life.route?.isServed === true
     const deadlineMs = world.nowMs + TIMEOUT_MS
-    let outcome = isOpen ? await attempt(platform, instance) : 'done'
+    let outcome = life.isOpen ? await attempt(platform, instance) : 'done'
     while (outcome === 'refused' && world.nowMs < deadlineMs) {
       await life.process.sleep(RETRY_MS)
       outcome = await attempt(platform, instance)

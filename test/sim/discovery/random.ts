@@ -11,7 +11,7 @@ import type { Platform } from './platform.ts'
 
 /** This covers the silence of a voter, and the rest of a candidate that has lost a few seats. */
 const REFILL_MS = 60_000
-const NEEDS_PERSON = /^(noMajority|noData|twoClusters)/
+const NEEDS_PERSON = /^(noMajority|noData|twoClusters|foreignData)/
 
 const FAULTS: readonly ((platform: Platform, victim: Instance) => unknown)[] = [
   (_, victim) => victim.kill(),

@@ -1,5 +1,6 @@
 // Every run of the simulation of discovery, by name. A name and a seed determine a run completely.
 
+import { ACCIDENTS } from './accidents.ts'
 import { DEPLOYS } from './deploys.ts'
 import { FORMING } from './forming.ts'
 import type { Platform, Scenario } from './platform.ts'
@@ -25,6 +26,7 @@ export const SCENARIOS = {
   ...FORMING,
   ...SEATING,
   ...RECOVERING,
+  ...ACCIDENTS,
 }
 
 export type ScenarioName = keyof typeof SCENARIOS

@@ -410,7 +410,8 @@ export const SEATING = {
       platform.heal()
       await platform.until('it discards', 3000, () => !learner.report!.memberId)
     }
-    await expectNoChange(platform, 1000)
+    // A request that was sent during the cut ends within this time.
+    await expectNoChange(platform, 2100)
     await platform.retire([voter], 3000)
     await platform.settle(1000)
   },

@@ -12,9 +12,12 @@ import type { Assignment } from '../../store/node/start/start-plan.ts'
 import { VERSION } from '../../version.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import { placeholderUrlOf, splitAddress, urlOf } from './addresses.ts'
+import { type Hold, holdOf } from './admission.ts'
 import { type CreatePolicy, decide, type Step, viewOf } from './decide.ts'
 import type { InstanceDirectory } from './directory.ts'
-import { MANUAL, ProblemLog, problemsOf } from './problems.ts'
+import { decideLeaving, type LeaveReason } from './leaving.ts'
+import { Opening } from './opening.ts'
+import { holdProblems, MANUAL, ProblemLog, problemsOf } from './problems.ts'
 import {
   type Contact,
   type Founding,
@@ -24,13 +27,14 @@ import {
   type Report,
   reportsOf,
   type StopCause,
+  type Surroundings,
   survivorsOf,
   votersOf,
 } from './report.ts'
-import { type LocatorOptions, routeOf, TICK_MS } from './route.ts'
+import { type LocatorOptions, type Route, routeOf, STANDBY_PERIOD_MS, TICK_MS } from './route.ts'
 import { SeatHolder, type StartedMember } from './seat-holder.ts'
 import { SILENT_MS } from './seats.ts'
-import { type Greeting, Survey } from './survey.ts'
+import { type Greeting, STANDBY, Survey } from './survey.ts'
 
 export interface AgentOptions extends LocatorOptions {
   /** It has been loaded. */
@@ -54,6 +58,8 @@ export class Agent {
   readonly #options: AgentOptions
   readonly #survey: Survey
   readonly #problems: ProblemLog
+  readonly #opening: Opening
+  readonly #begunAtMs: number
   readonly #timer: TimerHandle
   readonly #exited = Promise.withResolvers<void>()
   readonly #process: Pick<Report, 'id' | 'startedAtMs'>
@@ -64,7 +70,12 @@ export class Agent {
   #summary = ''
   #phase: Phase = 'running'
   #closedAtMs: number | undefined
+  #cause: StopCause = 'close'
+  #leaving: LeaveReason | undefined
+  #standbyAtMs = -Infinity
   #viewSinceMs = 0
+  /** The step with which this process last started a member. */
+  #startedBy: 'found' | 'join' | 'resume' | undefined
   /** A name is used for one member only, so a blank disk never takes an ID that has voted. */
   #unusedName: string
   #identity: Identity | undefined
@@ -85,9 +96,19 @@ export class Agent {
     this.#process = { id: newId(), startedAtMs: clock.wallMs() }
     this.#survey = new Survey({ ...options, onChange: this.#wake })
     this.#problems = new ProblemLog(options)
+    this.#opening = new Opening(options.warn)
+    this.#begunAtMs = clock.monotonicMs()
     this.#identity = directory.identity
     this.#unusedName = directory.record?.consent?.name ?? directory.keptName ?? this.#newName()
-    this.#report = { ...this.#ownFacts(), version: 0, view: undefined, ...NO_MEMBER }
+    const isHeldBack = directory.record?.isImported === true
+    this.#report = {
+      ...this.#ownFacts(),
+      isListed: false,
+      isHeldBack,
+      version: 0,
+      view: undefined,
+      ...NO_MEMBER,
+    }
     this.#timer = timers.every(TICK_MS, this.#wake)
     this.#wake()
   }
@@ -104,15 +125,17 @@ export class Agent {
 
   /** True while a closed instance stays until it is killed, because the data depends on it. */
   get isLastCopy(): boolean {
-    return false
+    return this.#leaving === 'lastCopy'
   }
 
   greeted(greeting: Greeting, address: string): void {
-    if (greeting.id !== this.#process.id) this.#survey.greeted(greeting, address)
+    if (greeting.id === STANDBY.id) this.#standbyAtMs = this.#options.clock.monotonicMs()
+    else if (greeting.id !== this.#process.id) this.#survey.greeted(greeting, address)
   }
 
   /** Begins to hand over this instance's seat. The member runs until then, or until `close`. */
-  beginStop(_cause: StopCause = 'close'): void {
+  beginStop(cause: StopCause): void {
+    if (this.#cause !== 'signal') this.#cause = cause
     if (this.#phase === 'running') this.#phase = 'stopping'
     this.#wake()
   }
@@ -157,29 +180,69 @@ export class Agent {
   }
 
   #tick(): void {
-    const { clock, create, names, onRoute, localAddress, hasLongGrace } = this.#options
+    const { clock, create } = this.#options
     const nowMs = clock.monotonicMs()
-    const closedMs = nowMs - (this.#closedAtMs ?? nowMs)
-    const facts = { ...this.#survey.surroundings, create, closedMs, hasLongGrace }
+    const facts = { ...this.#survey.surroundings, create }
     const draft = this.#observe(facts.contacts)
-    const self = this.#publish({ ...draft, view: viewOf({ ...facts, self: draft }) })
-    const { cluster } = self
-    const problems = problemsOf({ ...facts, names, cluster, self })
-    this.#problems.update(problems)
-    const others = facts.contacts.filter(({ report }) => report?.id !== self.id)
-    const route = routeOf([...others, { address: localAddress, report: self }], cluster, problems)
-    onRoute(route)
-    this.#survey.poll({ self, isUrgent: !route.isServed || self.phase !== 'running' })
+    const hold = this.#holdOf(draft, facts)
+    const view = viewOf({ ...facts, self: draft })
+    const self = this.#publish({ ...draft, view, isHeldBack: hold !== undefined })
+    const { isOpen } = this.#inform(self, facts, hold)
+    const isUrgent = !isOpen || self.phase !== 'running' || this.#holder?.isAlert === true
+    this.#survey.poll({ self, isUrgent })
+    this.#considerLeaving(self, facts)
     if (self.member?.service === 'drained') this.#draining?.resolve()
     if (this.#isBusy) return
     const isNameKept = this.#options.directory.keptName !== undefined
-    const own = { self, isNameKept, isFounding: this.#isFounding }
+    const own = { self, leaving: this.#leaving, isNameKept, isFounding: this.#isFounding }
     const step = decide({ ...facts, ...own, viewMs: nowMs - this.#viewSinceMs })
     if (this.#mustReload && step.type !== 'exit') {
       const isDue = this.#holder !== undefined || !this.#failures.isWaiting(nowMs)
       if (self.phase === 'closed') void this.#run(() => this.#exit())
       else if (isDue) void this.#run(() => this.#reload())
     } else if (step.type !== 'wait') void this.#run(() => this.#take(step))
+  }
+
+  #holdOf(self: Report, surroundings: Surroundings): Hold | undefined {
+    if (self.memberId === undefined || this.#startedBy !== undefined) return undefined
+    const { directory, create, clock } = this.#options
+    const isImported = directory.record!.isImported === true
+    const ageMs = clock.monotonicMs() - this.#begunAtMs
+    return holdOf({ ...surroundings, self, isImported, mayCreate: create !== 'never', ageMs })
+  }
+
+  /** Gives the program its route, and the person the warnings. */
+  #inform(self: Report, surroundings: Surroundings, hold: Hold | undefined): Route {
+    const { clock, create, names, onRoute, localAddress, directory } = this.#options
+    const { contacts } = surroundings
+    const { cluster } = self
+    const situation = { ...surroundings, create, names, cluster, self }
+    const problems = hold ? holdProblems(situation, hold, directory.path) : problemsOf(situation)
+    const others = contacts.filter(({ report }) => report?.id !== self.id)
+    const found = routeOf([...others, { address: localAddress, report: self }], cluster, problems)
+    const ours = inCluster(reportsOf(contacts, self), cluster)
+    const arrival = {
+      self,
+      ours,
+      isServed: found.isServed,
+      isEstablished: this.#startedBy !== 'join',
+    }
+    this.#problems.update([...problems, ...this.#opening.update(arrival, clock.monotonicMs())])
+    if (this.#opening.state !== self.opening) this.#wake()
+    const route = { ...found, isOpen: found.isServed && this.#opening.state !== 'waiting' }
+    onRoute(route)
+    return route
+  }
+
+  #considerLeaving(self: Report, { contacts }: Surroundings): void {
+    if (this.#closedAtMs === undefined) return
+    const { clock, hasLongGrace, log } = this.#options
+    const nowMs = clock.monotonicMs()
+    const hasStandby = nowMs - this.#standbyAtMs < 2 * STANDBY_PERIOD_MS
+    const stop = { cause: this.#cause, closedMs: nowMs - this.#closedAtMs, hasLongGrace }
+    const reason = decideLeaving({ ...stop, self, contacts, hasStandby }, this.clusterReports)
+    if (reason !== this.#leaving) log.info({ reason, cause: stop.cause }, 'instance is leaving')
+    this.#leaving = reason
   }
 
   #ownFacts() {
@@ -196,6 +259,7 @@ export class Agent {
       release: VERSION,
       name: this.#identity?.name ?? this.#unusedName,
       phase: this.#phase,
+      opening: this.#opening.state,
       fitness: isUnfit ? 'unfit' : this.#losses.isWaiting(nowMs) ? 'resting' : 'fit',
       cluster: directory.record?.cluster,
       predecessors: directory.record?.predecessors ?? [],
@@ -205,13 +269,18 @@ export class Agent {
   }
 
   #observe(contacts: readonly Contact[]): Report {
-    const self = { ...this.#report, ...this.#ownFacts() }
+    const listed = new Set(contacts.flatMap((one) => (one.isListed ? one.report?.id : [])))
+    const isListed = this.#report.isListed === true || listed.has(this.#process.id)
+    const self = { ...this.#report, ...this.#ownFacts(), isListed }
     const seated = contacts.filter(
       ({ report }) => report?.memberId && report.cluster === self.cluster && report.id !== self.id,
     )
     this.#locatePeers(seated)
-    const ours = inCluster(reportsOf(contacts, self), self.cluster)
-    const member = this.#holder?.update(ours, { isLeaving: this.#draining !== undefined })
+    // The name server of this instance may know of another before that one's own does.
+    const ours = inCluster(reportsOf(contacts, self), self.cluster).map((report) =>
+      !report.isListed && listed.has(report.id) ? { ...report, isListed: true } : report,
+    )
+    const member = this.#holder?.update(ours, { contacts, isLeaving: this.#draining !== undefined })
     if (member?.role === 'leader' && !self.keepsDisk) this.#warnOfDisk()
     return { ...self, member, referrals: seated.map(({ address }) => address).filter(isRemote) }
   }
@@ -275,13 +344,13 @@ export class Agent {
         this.#warnOfCreation()
         return directory.save({ ...directory.record!, consent: undefined })
       case 'found':
-        return this.#start(founderOf(step.founding, name))
+        return this.#start(step.type, founderOf(step.founding, name))
       case 'join': {
         const { token, clusterId } = step.orders
-        return this.#start({ ...identityOf({ token, name, members: [] }), clusterId })
+        return this.#start(step.type, { ...identityOf({ token, name, members: [] }), clusterId })
       }
       case 'resume':
-        return this.#start(this.#identity!)
+        return this.#start(step.type, this.#identity!)
       case 'stop':
         return this.#reload()
       case 'discard':
@@ -293,7 +362,11 @@ export class Agent {
     }
   }
 
-  async #start(identity: Identity): Promise<void> {
+  async #start(step: 'found' | 'join' | 'resume', identity: Identity): Promise<void> {
+    const { directory } = this.#options
+    this.#startedBy = step
+    if (directory.record!.isImported)
+      await directory.save({ ...directory.record!, isImported: undefined })
     const { contacts } = this.#survey.surroundings
     const own = contacts.find(({ report }) => report?.id === this.#process.id)
     const ours = inCluster(reportsOf(contacts), this.#report.cluster)

@@ -1,34 +1,28 @@
-// Decides an instance's next step from what it observes: which cluster it belongs to, whether it
-// runs a member, and when it may stop (docs/decisions/discovery.md). seats.ts has the decisions
-// of the leader. This module does no I/O.
+// Decides an instance's next step from what it observes: which cluster it belongs to, and whether
+// it runs a member (docs/decisions/discovery.md). seats.ts has the decisions of the leader.
+// This module does no I/O.
 
 import { quorumOf } from '../../../../lib/health.ts'
+import { type LeaveReason, mayExit } from './leaving.ts'
 import {
   type Founding,
   hasLeader,
   hasMajority,
   inCluster,
-  isServing,
   type Orders,
   type Report,
   reportsOf,
-  runningVoters,
   type Surroundings,
   survivorsOf,
-  votersOf,
 } from './report.ts'
-import { oddAtMost, wantedVoterCount } from './seats.ts'
+import { oddAtMost } from './seats.ts'
 
 /** The instances must have seen each other, and no others, for this long to create a cluster. */
 const STABLE_MS = 1000
 /** An older answer, such as one from before a pause, is no basis for creating a cluster. */
 const FRESH_MS = 1000
-/** The others need this long to learn that a member's silence will be no accident. */
-const NOTICE_MS = 200
-/** Platforms usually kill a process ten seconds after the signal, and a leader may need two to stop. */
-export const WAIT_MS_MAX = 7000
-/** A copy that is under way may use the 30 seconds of Kubernetes and ECS. */
-export const HANDOVER_MS_MAX = 25_000
+
+export { HANDOVER_MS_MAX } from './leaving.ts'
 
 export type CreatePolicy = 'majority' | 'alone' | 'never'
 
@@ -41,10 +35,8 @@ export interface Observation extends Surroundings {
   readonly isNameKept?: boolean
   /** True if the latest step was `found`. */
   readonly isFounding?: boolean
-  /** The time since the phase became `closed`, or 0. */
-  readonly closedMs: number
-  /** True if the platform is known to wait 30 seconds before it kills a process. */
-  readonly hasLongGrace?: boolean | undefined
+  /** This is set once the program has closed. */
+  readonly leaving?: LeaveReason | undefined
 }
 
 export type Step =
@@ -73,7 +65,7 @@ export function decide(observed: Observation): Step {
   const { self, contacts } = observed
   const ours = inCluster(reportsOf(contacts, self), self.cluster)
   if (isRemoved(self, ours)) return { type: 'discard' }
-  if (self.phase === 'closed') return mayExit(observed, ours) ? { type: 'exit' } : WAIT
+  if (observed.leaving !== undefined) return mayExit(observed.leaving) ? { type: 'exit' } : WAIT
   if (!observed.isSurveyed) return WAIT
   const other = clusterToFollow(observed, self.cluster, self)
   if (other !== undefined) return { type: 'follow', other }
@@ -86,7 +78,7 @@ export function decide(observed: Observation): Step {
   const isLate = isFounder && !self.member?.position.index && survivorsOf(ours).length > 0
   if (isLate && observed.isFounding && !hasLeader(ours)) return { type: 'stop' }
   if (self.member !== undefined || self.fitness === 'unfit') return WAIT
-  if (yieldsToCopy(self, ours)) return WAIT
+  if (self.isHeldBack || yieldsToCopy(self, ours)) return WAIT
   if (self.memberId !== undefined) return { type: 'resume' }
   if (isLate) return { type: 'join', orders: { clusterId: self.cluster, token: founding.token } }
   if (isFounder) return hasConsent(observed, ours) ? { type: 'found', founding } : WAIT
@@ -108,7 +100,7 @@ export function clusterToFollow(
   cluster: string | undefined,
   self?: Report,
 ): Report | undefined {
-  const all = reportsOf(contacts, self)
+  const all = reportsOf(contacts, self).filter(({ isHeldBack }) => !isHeldBack)
   const isCurrent = (report: Report): boolean =>
     !all.some(({ predecessors }) => predecessors.includes(report.cluster!))
   const live = all.filter((one) => (one.memberId ?? one.founding) !== undefined && isCurrent(one))
@@ -174,38 +166,6 @@ function hasConsent(observed: Observation, ours: readonly Report[]): boolean {
 
 /** Of two copies of one data directory, only one may run, because each would vote. */
 function yieldsToCopy(self: Report, ours: readonly Report[]): boolean {
-  return ours.some(({ id, name, member }) => name === self.name && (member || id < self.id))
-}
-
-function mayExit(observed: Observation, ours: readonly Report[]): boolean {
-  const { self, contacts, closedMs, hasLongGrace } = observed
-  if (self.member === undefined) return true
-  if (closedMs < NOTICE_MS) return false
-  const voters = votersOf(ours)
-  const running = ours.filter(({ phase }) => phase === 'running')
-  const successors = running.filter(
-    ({ memberId, fitness, keepsDisk }) =>
-      !voters.includes(memberId!) && fitness !== 'unfit' && (keepsDisk || !self.keepsDisk),
-  )
-  // A learner may be too busy to answer, so the membership says whether a copy is under way.
-  const isCopying = ours.some(({ member }) => member?.hasLearners)
-  const isShrinking = voters.length % 2 === 0 || voters.length > wantedVoterCount(ours)
-  if (closedMs >= (isCopying || isShrinking || hasLongGrace ? HANDOVER_MS_MAX : WAIT_MS_MAX))
-    return true
-  if (!hasMajority(ours) && !hasLeader(ours)) return true
-  // The leader may be promoting this learner right now, so it waits for its removal.
-  if (!voters.includes(self.memberId!)) return false
-  const staying = runningVoters(ours).filter((one) => one.phase === 'running' && isServing(one))
-  // The new majority can finish the handover, which is better than this process being killed.
-  const isDispensable = !isShrinking && 2 * staying.length > voters.length
-  if (isDispensable && closedMs >= WAIT_MS_MAX) return true
-  if (successors.length > 0 || (isShrinking && running.length > 0)) return false
-  if (staying.length >= quorumOf(voters.length)) return true
-  // The data would end with this member, and a successor may be starting that DNS does not list yet.
-  if (!self.keepsDisk) return false
-  // The cluster stops with this member, so it stays while a program needs it or a successor starts.
-  const isAwaited = contacts.some(
-    ({ isStarting, isListed, report }) => isStarting || (isListed && report && !report.cluster),
-  )
-  return !isAwaited && ours.every(({ phase }) => phase === 'closed')
+  const copies = ours.filter(({ name, isHeldBack }) => name === self.name && !isHeldBack)
+  return copies.some(({ id, member }) => member || id < self.id)
 }

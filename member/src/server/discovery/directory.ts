@@ -56,6 +56,8 @@ export interface ClusterRecord {
   readonly consent?: { readonly founding: Founding; readonly name: string } | undefined
   /** The ID that a recovery from this directory is about to give the cluster. */
   readonly successor?: string
+  /** True until a member first starts from data that was restored, or written without discovery. */
+  readonly isImported?: true | undefined
 }
 
 interface DirectoryOptions {
@@ -172,7 +174,7 @@ export class InstanceDirectory {
     const [first, ...others] = membersOf(initialCluster)
     const isCommon = others.length === 0 && first?.peerUrls.some((url) => isLoopback(hostOf(url)))
     const cluster = isCommon ? `${clusterId}-${this.#options.newId()}` : clusterId
-    return { cluster, predecessors: [] }
+    return { cluster, predecessors: [], isImported: true }
   }
 
   /** A member that crashes in its first start leaves a log without an identity. So does damage. */

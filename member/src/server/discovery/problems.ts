@@ -5,6 +5,7 @@ import { DOCS_URL } from '../../../../lib/addresses.ts'
 import type { Clock } from '../../../../lib/clock.ts'
 import { quorumOf } from '../../../../lib/health.ts'
 import { PORT_OFFSETS, splitAddress } from './addresses.ts'
+import type { Hold } from './admission.ts'
 import { type CreatePolicy, neededToCreate } from './decide.ts'
 import {
   type Contact,
@@ -51,7 +52,7 @@ interface Situation extends Surroundings {
 export function problemsOf(situation: Situation): readonly Problem[] {
   const { contacts, self, cluster } = situation
   if (!situation.isSurveyed || (self?.phase ?? 'running') !== 'running') return []
-  const all = reportsOf(contacts, self)
+  const all = reportsOf(contacts, self).filter((one) => one === self || !one.isHeldBack)
   const listed = all.filter(({ id }) =>
     contacts.some((one) => one.isListed && one.report?.id === id),
   )
@@ -64,6 +65,21 @@ export function problemsOf(situation: Situation): readonly Problem[] {
     return [...split, ...clusterProblems(ours), ...network]
   }
   return network.length > 0 ? network : [creationProblem(situation, listed)]
+}
+
+/** Explains why an instance does not use the data in `path`. */
+export function holdProblems(situation: Situation, hold: Hold, path: string): readonly Problem[] {
+  const remedy = `If it came with the image, add the data directory to .dockerignore and build again`
+  if (hold.type === 'searching') {
+    const message = `${path} has data that was restored or written without discovery, and this instance waits for RAFTBASE_DISCOVER to list it and for all listed instances to answer, in case they have a cluster. ${remedy}`
+    return [
+      { kind: 'importedData', afterMs: SOON_MS, message },
+      ...networkProblems(situation, SOON_MS),
+    ]
+  }
+  const { cluster, program } = hold.rival
+  const message = `this instance does not open, because the data in ${path} does not belong to the cluster ${cluster}, which runs under this name on ${program}. ${remedy}. Otherwise move the directory away and restart to join that cluster, or stop all of that cluster's instances to use this data instead`
+  return [{ kind: 'foreignData', afterMs: 0, message }]
 }
 
 function networkProblems({ contacts, unresolved }: Situation, afterMs: number): Problem[] {
@@ -88,11 +104,17 @@ function networkProblems({ contacts, unresolved }: Situation, afterMs: number): 
   return problems
 }
 
-function creationProblem({ self, names, create }: Situation, listed: readonly Report[]): Problem {
+function creationProblem(situation: Situation, listed: readonly Report[]): Problem {
+  const { self, names, create, contacts } = situation
   const name = some([...new Set(names.map(hostIn))])
   if (self === undefined || create === undefined) {
     const message = `the instances of ${name} have not formed a cluster yet: their warnings say why`
     return { kind: 'noCluster', afterMs: OUTAGE_MS, message }
+  }
+  const held = reportsOf(contacts).filter(({ isHeldBack }) => isHeldBack)
+  if (held.length > 0) {
+    const message = `${programsOf(held)} found data, and has not started a cluster from it yet: read the warnings there`
+    return { kind: 'heldBack', afterMs: OUTAGE_MS, message }
   }
   if (create === 'never') {
     const message = `no instance of ${name} has a cluster, and this one may not create it: start the instances that have the data. To begin with an empty store, unset RAFTBASE_CREATE and empty the data directory`

@@ -37,6 +37,12 @@ export interface Report {
   readonly voterCount: number
   /** False if the data directory is known to end with its container. */
   readonly keepsDisk: boolean
+  /** True once discovery has listed this instance. 0.5.0 sends none of these three fields. */
+  readonly isListed?: boolean
+  /** This is `waiting` until `openCluster()` resolves, and `opened` for a moment after a wait. */
+  readonly opening?: 'waiting' | 'opened' | undefined
+  /** True while the instance may not use the data that it found at its start (admission.ts). */
+  readonly isHeldBack?: boolean
   /** A `resting` instance has lost seats recently, and an `unfit` one cannot run a member now. */
   readonly fitness: 'fit' | 'resting' | 'unfit'
   /** The cluster that this instance has durably recorded as its own. */
@@ -79,6 +85,8 @@ export interface Orders {
   readonly admitted: readonly string[]
   /** The names of members that were removed before they started. Their instances need new ones. */
   readonly spent?: readonly string[]
+  /** The names of the waiting instances whose `openCluster()` may resolve now. */
+  readonly mayOpen?: readonly string[]
   /** This voter should drain, because it is removed next. */
   readonly retiring: MemberId | undefined
 }
@@ -87,7 +95,7 @@ export interface Orders {
 export interface Contact {
   /** This is `HOST:PORT`, with an IP address and the instance's base port. */
   readonly address: string
-  /** True if discovery lists the address, or has listed the instance that still answers there. */
+  /** True if discovery lists the address, or has lately listed the instance that answers there. */
   readonly isListed: boolean
   readonly report: Report | undefined
   /** The time since the request that got `report` was sent. */
@@ -134,6 +142,16 @@ export function votersOf(reports: readonly Report[]): readonly MemberId[] {
 export function runningVoters(reports: readonly Report[]): Report[] {
   const voters = votersOf(reports)
   return reports.filter(({ member, memberId }) => member && voters.includes(memberId!))
+}
+
+/** Returns the voters that serve, and have not been told to stop. */
+export function stayingVoters(reports: readonly Report[]): Report[] {
+  return runningVoters(reports).filter((one) => one.phase === 'running' && isServing(one))
+}
+
+/** True if the machine at the address is up, and no instance runs on it. */
+export function isRefused({ failure }: Contact): boolean {
+  return failure?.detail === 'ECONNREFUSED'
 }
 
 export function hasMajority(reports: readonly Report[]): boolean {

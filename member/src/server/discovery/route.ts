@@ -6,9 +6,10 @@ import { urlOf } from './addresses.ts'
 import { clusterToFollow } from './decide.ts'
 import { type Problem, ProblemLog, problemsOf, type Warn } from './problems.ts'
 import { type Contact, isServing } from './report.ts'
-import { type DiscoveryNetwork, Survey } from './survey.ts'
+import { type DiscoveryNetwork, STANDBY, Survey } from './survey.ts'
 
 export const TICK_MS = 100
+export const STANDBY_PERIOD_MS = 1000
 
 export interface Route {
   /** The client URLs of the voters that serve or, if none does, of those that run. */
@@ -43,6 +44,8 @@ export interface LocatorOptions {
   readonly warn: Warn
   /** A worker opens only after the worker at this address, which runs its machine's agent. */
   readonly sibling?: string
+  /** Returns true while this worker would take over from its sibling. */
+  readonly isStandby?: () => boolean
   /** This is called often, whether or not the route has changed. */
   readonly onRoute: (route: Route) => void
 }
@@ -54,9 +57,13 @@ export class Locator {
   readonly #survey: Survey
   readonly #problems: ProblemLog
   #timer: TimerHandle | undefined
+  #awaitsSibling: boolean
+  /** This is Infinity while a request is in flight. */
+  #siblingDueAtMs = 0
 
   constructor(options: LocatorOptions) {
     this.#options = options
+    this.#awaitsSibling = options.sibling !== undefined
     this.#survey = new Survey({ ...options, onChange: () => this.#tick() })
     this.#problems = new ProblemLog(options)
     this.#timer = options.timers.every(TICK_MS, () => this.#tick())
@@ -78,7 +85,18 @@ export class Locator {
     const problems = problemsOf({ ...surroundings, names, cluster: this.cluster })
     this.#problems.update(problems)
     const route = routeOf(surroundings.contacts, this.cluster, problems)
-    onRoute(route)
+    onRoute({ ...route, isOpen: route.isServed && !this.#awaitsSibling })
     this.#survey.poll({ isUrgent: !route.isServed })
+    void this.#maybeAskSibling()
+  }
+
+  async #maybeAskSibling(): Promise<void> {
+    const { sibling, isStandby, network, clock } = this.#options
+    if (sibling === undefined || clock.monotonicMs() < this.#siblingDueAtMs) return
+    this.#siblingDueAtMs = Infinity
+    const answer = await network.ask(sibling, isStandby?.() ? STANDBY : undefined)
+    this.#awaitsSibling &&=
+      'kind' in answer ? answer.detail === 'NOT_READY' : answer.opening === 'waiting'
+    this.#siblingDueAtMs = clock.monotonicMs() + (this.#awaitsSibling ? TICK_MS : STANDBY_PERIOD_MS)
   }
 }

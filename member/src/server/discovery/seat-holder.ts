@@ -10,14 +10,15 @@ import type { Member } from '../../store/node/member.ts'
 import type { NodeStatus } from '../../store/node/types.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import { placeholderUrlOf } from './addresses.ts'
-import type { MemberReport, Orders, Report } from './report.ts'
-import { planSeats, type Seat, type SeatChange } from './seats.ts'
+import { type Contact, isRefused, type MemberReport, type Orders, type Report } from './report.ts'
+import { planOpenings, planSeats, type Seat, type SeatChange } from './seats.ts'
 
 /** A call that was accepted just before the drain gets this long to reach the member's queues. */
 const DRAIN_MS_MIN = 100
 const DRAIN_MS_MAX = 2000
 const CHANGE_MS = 3000
 const RETRY_MS = 100
+const ALERT_MS = 2000
 
 /** A member together with its listeners. */
 export interface StartedMember {
@@ -38,11 +39,16 @@ interface SeatHolderOptions {
 interface History {
   readonly activeAtMs: number
   readonly caughtUpAtMs: number
+  readonly runningAtMs: number
   readonly lastReport: Report | undefined
+  /** The address at which its instance last answered. */
+  readonly address: string | undefined
 }
 
 export class SeatHolder {
   readonly started: StartedMember
+  /** True if a voter has just fallen silent, so that its instance should be asked without delay. */
+  isAlert = false
   readonly #options: SeatHolderOptions
   #histories = new Map<MemberId, History>()
   #drainingSinceMs: number | undefined
@@ -58,20 +64,20 @@ export class SeatHolder {
   }
 
   /** `reports` are those of this cluster. The member drains if `isLeaving` or if it is told to. */
-  update(reports: readonly Report[], { isLeaving }: { readonly isLeaving: boolean }): MemberReport {
+  update(
+    reports: readonly Report[],
+    { contacts, isLeaving }: { readonly contacts: readonly Contact[]; readonly isLeaving: boolean },
+  ): MemberReport {
     const { member } = this.started
     const { memberId, leader, stateMachine } = member
     const status = member.status()
-    const seats = this.#observeSeats(status, reports)
+    const seats = this.#observeSeats(status, reports, contacts)
+    this.isAlert = seats.some((one) => one.isVoter && one.silentMs > 0 && one.silentMs < ALERT_MS)
     const isLeader = leader === memberId
     const spent = isLeader ? reports.filter((report) => this.#hasSpentName(report)) : []
-    if (isLeader && !isLeaving) {
-      const usable = reports.filter((report) => !spent.includes(report))
-      this.#lead(
-        planSeats({ leader, epoch: status.membershipEpoch, seats, reports: usable }),
-        status,
-      )
-    }
+    const usable = reports.filter((report) => !spent.includes(report))
+    const seating = { leader: memberId, epoch: status.membershipEpoch, seats, reports: usable }
+    if (isLeader && !isLeaving) this.#lead(planSeats(seating), status)
     const { voters } = stateMachine.confState
     const isVoter = voters.includes(memberId)
     const orders = reports.find((report) => report.memberId === leader)?.member?.orders
@@ -87,7 +93,9 @@ export class SeatHolder {
         id && (stateMachine.removed.has(id) || (id === memberId && member.isRemoved)) ? id : [],
       ),
       position: { term: status.lastLogTerm, index: status.lastIndex, revision: status.revision },
-      orders: isLeader ? this.#orders(status, spent) : undefined,
+      orders: isLeader
+        ? { ...this.#orders(status, spent), mayOpen: planOpenings(seating) }
+        : undefined,
     }
   }
 
@@ -124,14 +132,21 @@ export class SeatHolder {
   }
 
   /** A follower keeps the reports too, so that as the next leader it knows which voters have left. */
-  #observeSeats(status: NodeStatus, reports: readonly Report[]): readonly Seat[] {
+  #observeSeats(
+    status: NodeStatus,
+    reports: readonly Report[],
+    contacts: readonly Contact[],
+  ): readonly Seat[] {
     const nowMs = this.#options.clock.monotonicMs()
     const before = this.#histories
     this.#histories = new Map()
     return status.members.map(({ id, name, role, version }) => {
       const known = before.get(id)
       const peer = status.role === 'leader' ? status.peers.find((one) => one.id === id) : undefined
-      const lastReport = reports.find((report) => report.name === name) ?? known?.lastReport
+      const report = reports.find((one) => one.name === name)
+      const lastReport = report ?? known?.lastReport
+      const address = contacts.find((one) => one.report?.name === name)?.address ?? known?.address
+      const hasEnded = !report && contacts.some((one) => one.address === address && isVacated(one))
       // A member whose disk is full or hangs still answers heartbeats.
       const isStuck =
         lastReport?.fitness === 'unfit' &&
@@ -144,9 +159,14 @@ export class SeatHolder {
         (isActive && isNear && peer.progress === 'replicate' && version !== '')
       const activeAtMs = isActive ? nowMs : (known?.activeAtMs ?? nowMs - 1)
       const caughtUpAtMs = isCaughtUp ? nowMs : (known?.caughtUpAtMs ?? nowMs - 1)
-      this.#histories.set(id, { activeAtMs, caughtUpAtMs, lastReport })
-      const times = { silentMs: nowMs - activeAtMs, behindMs: nowMs - caughtUpAtMs }
-      return { id, name, isVoter: role === 'voter', ...times, lastReport }
+      const runningAtMs = lastReport?.phase === 'running' ? nowMs : (known?.runningAtMs ?? nowMs)
+      this.#histories.set(id, { activeAtMs, caughtUpAtMs, runningAtMs, lastReport, address })
+      const times = {
+        silentMs: nowMs - activeAtMs,
+        behindMs: nowMs - caughtUpAtMs,
+        stoppingMs: nowMs - runningAtMs,
+      }
+      return { id, name, isVoter: role === 'voter', ...times, hasEnded, lastReport }
     })
   }
 
@@ -180,4 +200,9 @@ export class SeatHolder {
     }
     onChange()
   }
+}
+
+/** True if the instance that had this address, and no longer answers there, has evidently ended. */
+function isVacated(contact: Contact): boolean {
+  return isRefused(contact) || contact.report !== undefined || !contact.isListed
 }

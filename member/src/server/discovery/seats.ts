@@ -1,6 +1,7 @@
 // Decides the leader's next membership change, so that the best instances hold the seats. A seat
 // moves in four steps: the successor is added as a learner, it is promoted, the old voter drains,
-// and it is removed. The number of voters is odd except between these steps. This module does no I/O.
+// and it is removed. The number of voters is odd except between these steps. Where voters keep no
+// disks, the newest other instances stay learners as spares. This module does no I/O.
 
 import { quorumOf } from '../../../../lib/health.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
@@ -11,6 +12,8 @@ export const SILENT_MS = 15_000
 /** A learner whose instance does not answer gets less time, but enough to start on a busy machine. */
 const LEARNER_SILENT_MS = 5000
 const CATCH_UP_MS_MAX = 600_000
+/** If a platform stops all instances, each has had its signal within this time of the first. */
+const SIGNALS_MS = 3000
 
 /** A member as the leader sees it. */
 export interface Seat {
@@ -20,6 +23,10 @@ export interface Seat {
   /** These are the times since it last responded to this leader, and since it was last caught up. */
   readonly silentMs: number
   readonly behindMs: number
+  /** The time since its instance was told to stop, or 0. */
+  readonly stoppingMs: number
+  /** True if its instance has evidently ended, and is not just slow or cut off. */
+  readonly hasEnded: boolean
   /** The last report of its instance, which may have stopped since. */
   readonly lastReport: Report | undefined
 }
@@ -50,44 +57,136 @@ export function wantedVoterCount(reports: readonly Report[]): number {
 
 /** Returns undefined if nothing should change now. */
 export function planSeats(seating: Seating): SeatChange | undefined {
+  const target = targetOf(seating)
+  const { wanted, chosen, spares, learners, leaving } = target
+  const unwanted = learners.find(({ name }) => !chosen.includes(name) && !spares.includes(name))
+  if (unwanted !== undefined) return { type: 'remove', id: unwanted.id }
+  const add = (names: readonly string[], copying: readonly Seat[]): SeatChange | undefined => {
+    const name = names.find((one) => !seating.seats.some((seat) => seat.name === one))
+    // The data is safe once a majority of successors has it, so no further copy competes with theirs.
+    return name !== undefined && copying.length < quorumOf(wanted)
+      ? { type: 'add', name }
+      : undefined
+  }
+  const successors = learners.filter(({ name }) => chosen.includes(name))
+  const change = add(chosen, successors) ?? moveSeat(seating, target, successors)
+  if (change !== undefined || (leaving.length > 0 && successors.length > 0)) return change
+  const behind = learners.filter(({ behindMs }) => behindMs > 0)
+  return add(spares, behind)
+}
+
+/**
+ * Returns the names of the waiting instances that may open (opening.ts). Members open one at a time,
+ * so that a platform which answers each with a kill takes one voter at a time.
+ */
+export function planOpenings(seating: Seating): readonly string[] {
+  const { seats, reports, epoch } = seating
+  const waiting = reports.flatMap(({ opening, name }) => (opening === 'waiting' ? name : []))
+  if (waiting.length === 0) return []
+  const { wanted, chosen, spares, voters } = targetOf(seating)
+  // A voter that has applied the newest membership was alive after the waiting member was added.
+  const sound = voters.filter((voter) => {
+    const report = reportOf(seating, voter)
+    const isCurrent = voter.silentMs === 0 && isServing(report) && report!.member!.epoch === epoch
+    return isCurrent && chosen.includes(voter.name)
+  })
+  const isFull = sound.length === voters.length && voters.length === oddAtMost(chosen.length)
+  // If no instance is left to fill the other seats, a new voter has done what it can.
+  const isBest =
+    voters.length % 2 === 1 &&
+    sound.length >= quorumOf(voters.length) &&
+    chosen.every((name) => voters.some((voter) => voter.name === name))
+  if (!isFull && !isBest) return []
+  const isTurn = !reports.some(({ opening }) => opening === 'opened')
+  const next = (isFull ? seats : sound).find(
+    (one) => one.behindMs === 0 && waiting.includes(one.name),
+  )
+  const isFurther = (name: string): boolean =>
+    isFull && spares.length === wanted && !chosen.includes(name) && !spares.includes(name)
+  return waiting.filter((name) => (isTurn && name === next?.name) || isFurther(name))
+}
+
+interface Target {
+  readonly wanted: number
+  /** The names of the instances that should vote, and of those that should keep a copy ready. */
+  readonly chosen: readonly string[]
+  readonly spares: readonly string[]
+  readonly voters: readonly Seat[]
+  readonly learners: readonly Seat[]
+  /** The voters that are not chosen. */
+  readonly leaving: readonly Seat[]
+}
+
+function targetOf(seating: Seating): Target {
   const { seats, reports } = seating
   const wanted = wantedVoterCount(reports)
-  const chosen = rankInstances(seating).slice(0, wanted)
   const voters = seats.filter(({ isVoter }) => isVoter)
-  const learners = seats.filter(({ isVoter }) => !isVoter)
-  const unwanted = learners.find(({ name }) => !chosen.includes(name))
-  if (unwanted !== undefined) return { type: 'remove', id: unwanted.id }
-  // The data is safe once a majority of successors has it, so no further copy competes with theirs.
-  const name = chosen.find((one) => !seats.some((seat) => seat.name === one))
-  if (name !== undefined && learners.length < quorumOf(wanted)) return { type: 'add', name }
-  const leaving = voters.filter((voter) => !chosen.includes(voter.name))
+  const known = new Map([
+    ...reports.map((report) => [report.name, report] as const),
+    ...seats.map(({ name, lastReport }) => [name, lastReport] as const),
+  ])
+  const votes = (name: string): boolean => voters.some((voter) => voter.name === name)
+  const isListed = (name: string): boolean => known.get(name)?.isListed !== false
+  const ranked = rankInstances(seating)
+  // An unlisted instance may be a short job. It gets a seat only if the data would otherwise end.
+  const isLastResort =
+    !ranked.some(isListed) && voters.some((one) => isHandingOver(seating, one) && isDiskless(one))
+  const chosen = ranked
+    .filter((name) => votes(name) || isListed(name) || isLastResort)
+    .slice(0, wanted)
+  const room = voters.some(isDiskless) ? wanted - chosen.filter((name) => !votes(name)).length : 0
+  const spares = ranked
+    .filter((name) => !votes(name) && !chosen.includes(name))
+    .toSorted((a, b) => newestFirst(known.get(a), known.get(b)) || (a < b ? -1 : 1))
+    .slice(0, room)
+  const leaving = voters.filter(({ name }) => !chosen.includes(name))
+  return { wanted, chosen, spares, voters, leaving, learners: seats.filter((one) => !one.isVoter) }
+}
+
+function moveSeat(
+  seating: Seating,
+  { wanted, voters, leaving }: Target,
+  successors: readonly Seat[],
+): SeatChange | undefined {
   const isEven = voters.length % 2 === 0
   if (leaving.length > 0 && (isEven || voters.length > wanted)) return retire(seating, leaving)
-  const ready = learners.filter(
+  const ready = successors.filter(
     (learner) => learner.behindMs === 0 && reportOf(seating, learner)?.member?.voters.length,
   )
+  if (leaving.length > 0 && leaving.every(isDiskless)) {
+    // A dead voter goes first, so that the majority does not depend on its successor meanwhile.
+    if (ready.length > 0 && leaving.every(isSilent)) return retire(seating, leaving)
+    // The majority would end with these voters, so the cluster shrinks to those that stay.
+    const stayingCount = voters.length - leaving.length
+    const isDoomed =
+      ready.length === 0 && stayingCount > 0 && stayingCount < quorumOf(voters.length)
+    const isDue = leaving.every((seat) => isSilent(seat) || seat.stoppingMs >= SIGNALS_MS)
+    if (isDoomed && isDue) return retire(seating, leaving)
+  }
   // A cluster grows by two voters at once, because an even number tolerates no more failures.
   const count = leaving.length > 0 || isEven ? 1 : 2
   if (ready.length < count) return undefined
   return { type: 'promote', ids: ready.slice(0, count).map(({ id }) => id) }
 }
 
-/** Returns the names of the instances that may hold a seat, with the best first. */
+/** Returns the names of the instances that may run a member, with the best first. */
 function rankInstances(seating: Seating): readonly string[] {
   const { seats, reports, leader } = seating
-  const isHandover = seats.some(
-    (seat) => seat.isVoter && (reportOf(seating, seat)?.phase ?? 'running') !== 'running',
-  )
+  const isHandover = seats.some((seat) => isHandingOver(seating, seat))
   const candidates = reports
     .filter(({ name, memberId }) => !memberId && !seats.some((seat) => seat.name === name))
     .filter(({ phase }) => phase === 'running')
     .filter(({ fitness }) => fitness === 'fit' || (fitness === 'resting' && isHandover))
-    // In a rolling deploy, the newest instance is the last to stop.
-    .toSorted((a, b) => b.startedAtMs - a.startedAtMs)
+    .toSorted(newestFirst)
   const order = (seat: Seat): number => (seat.id === leader ? 0 : seat.isVoter ? 1 : 2)
   const holders = seats
     .filter((seat) => mayStay(seating, seat))
-    .toSorted((a, b) => order(a) - order(b) || a.silentMs - b.silentMs)
+    .toSorted(
+      (a, b) =>
+        order(a) - order(b) ||
+        a.silentMs - b.silentMs ||
+        (a.isVoter ? 0 : a.behindMs - b.behindMs || newestFirst(a.lastReport, b.lastReport)),
+    )
     .map(({ name, lastReport }) => ({ name, keepsDisk: lastReport?.keepsDisk ?? true }))
   const { kept = [], lost = [] } = Object.groupBy([...holders, ...candidates], ({ keepsDisk }) =>
     keepsDisk ? 'kept' : 'lost',
@@ -97,6 +196,15 @@ function rankInstances(seating: Seating): readonly string[] {
     (seat) => seat.isVoter && isStopping(seat) && seat.lastReport!.keepsDisk && !isSilent(seat),
   )
   return [...kept, ...(lost.length > 0 ? restarting : []), ...lost].map(({ name }) => name)
+}
+
+/** In a rolling deploy, the newest instance is the last to stop. */
+function newestFirst(a: Report | undefined, b: Report | undefined): number {
+  return (b?.startedAtMs ?? 0) - (a?.startedAtMs ?? 0)
+}
+
+function isHandingOver(seating: Seating, seat: Seat): boolean {
+  return seat.isVoter && isStopping(seat) && reportOf(seating, seat) !== undefined
 }
 
 function mayStay(seating: Seating, seat: Seat): boolean {
@@ -129,8 +237,12 @@ function isStopping({ lastReport }: Seat): boolean {
   return lastReport !== undefined && lastReport.phase !== 'running'
 }
 
-function isSilent({ silentMs }: Seat): boolean {
-  return silentMs >= SILENT_MS
+function isSilent(seat: Seat): boolean {
+  return seat.silentMs >= SILENT_MS || (seat.silentMs > 0 && seat.hasEnded && isDiskless(seat))
+}
+
+function isDiskless({ lastReport }: Seat): boolean {
+  return lastReport?.keepsDisk === false
 }
 
 function reportOf({ reports }: Seating, { name }: Seat): Report | undefined {

@@ -14,11 +14,16 @@ const LOOKUP_PERIOD_MS = 2000
 const FIRST_SURVEY_MS = 3000
 /** An address that discovery does not list is forgotten after this much silence. */
 const FORGET_MS = 20_000
+/** An instance counts as listed for this long after the last answer that had its address. */
+const LISTED_MS = 20_000
 const STARTING_MS = 20_000
 const CONTACTS_MAX = 1024
 
 /** A request carries this, so that its receiver knows when to ask back. */
 export type Greeting = Pick<Report, 'id' | 'version'>
+
+/** A worker that would continue with the data directory greets its machine's agent with this. */
+export const STANDBY: Greeting = { id: 'standby', version: 0 }
 
 /** Both functions settle within a bound, and never reject. */
 export interface DiscoveryNetwork {
@@ -50,7 +55,8 @@ interface Entry {
   greetedVersion?: number | undefined
   result?: Report | Failure
   /** The instance that answered while discovery listed the address. */
-  listedId?: string
+  listedId?: string | undefined
+  listedAtMs?: number
 }
 
 export class Survey {
@@ -145,6 +151,13 @@ export class Survey {
     lookup.isPending = false
     this.#listed = new Set([...this.#lookups.values()].flatMap(({ addresses }) => addresses ?? []))
     for (const address of this.#listed) this.#add(address)
+    const nowMs = clock.monotonicMs()
+    for (const [address, entry] of this.#entries) {
+      if (this.#listed.has(address)) entry.listedAtMs = nowMs
+      // A lookup that fails says nothing about an instance.
+      const isDropped = lookup.addresses.length > 0 && nowMs - (entry.listedAtMs ?? 0) > LISTED_MS
+      if (isDropped) entry.listedId = undefined
+    }
     onChange()
   }
 

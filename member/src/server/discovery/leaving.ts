@@ -1,0 +1,103 @@
+// Decides whether an instance whose program has closed may stop its member, and names the reason.
+// This module does no I/O.
+
+import { quorumOf } from '../../../../lib/health.ts'
+import {
+  type Contact,
+  hasLeader,
+  hasMajority,
+  type Report,
+  type StopCause,
+  stayingVoters,
+  votersOf,
+} from './report.ts'
+import { wantedVoterCount } from './seats.ts'
+
+/** The others need this long to learn that a member's silence will be no accident. */
+const NOTICE_MS = 200
+/** A member that the cluster can spare delays a crash or `process.exit` by at most this. */
+const EXIT_MS_MAX = 700
+/** Platforms usually kill a process ten seconds after the signal, and a leader may need two to stop. */
+export const WAIT_MS_MAX = 7000
+/** A copy that is under way may use the 30 seconds of Kubernetes and ECS. */
+export const HANDOVER_MS_MAX = 25_000
+/** A platform that has sent a signal kills the process long before this. */
+const LAST_COPY_MS_MAX = 3_600_000
+
+export interface Departure {
+  readonly self: Report
+  readonly contacts: readonly Contact[]
+  readonly cause: StopCause
+  /** The time since the phase became `closed`. */
+  readonly closedMs: number
+  /** True if the platform is known to wait 30 seconds before it kills a process. */
+  readonly hasLongGrace?: boolean | undefined
+  /** True if another worker of this machine would continue with the data directory. */
+  readonly hasStandby: boolean
+}
+
+const MAY_EXIT = {
+  noMember: true,
+  outOfTime: true,
+  noMajority: true,
+  notNeeded: true,
+  noSuccessor: true,
+  announcing: false,
+  lastCopy: false,
+  awaitingRemoval: false,
+  handingOver: false,
+  awaitingSuccessor: false,
+  servingOthers: false,
+} as const
+
+export type LeaveReason = keyof typeof MAY_EXIT
+
+export function mayExit(reason: LeaveReason): boolean {
+  return MAY_EXIT[reason]
+}
+
+/** `ours` are the reports of this instance's cluster. */
+export function decideLeaving(departure: Departure, ours: readonly Report[]): LeaveReason {
+  const { self, cause, closedMs, hasLongGrace, hasStandby } = departure
+  if (self.member === undefined) return 'noMember'
+  if (closedMs < NOTICE_MS) return 'announcing'
+  const voters = votersOf(ours)
+  const isVoter = voters.includes(self.memberId!)
+  const isNeeded = isVoter && stayingVoters(ours).length < quorumOf(voters.length)
+  const isLastCopy = isNeeded && !self.keepsDisk && !hasStandby
+  if (isLastCopy && cause === 'signal' && closedMs < LAST_COPY_MS_MAX) return 'lastCopy'
+  // A learner may be too busy to answer, so the membership says whether a copy is under way.
+  const isCopying = ours.some(({ member }) => member?.hasLearners)
+  const isShrinking = voters.length % 2 === 0 || voters.length > wantedVoterCount(ours)
+  const limitMs = isCopying || isShrinking || hasLongGrace ? HANDOVER_MS_MAX : WAIT_MS_MAX
+  if (closedMs >= limitMs) return 'outOfTime'
+  if (!hasMajority(ours) && !hasLeader(ours)) return 'noMajority'
+  if (cause === 'exit' && !isNeeded && closedMs >= EXIT_MS_MAX) return 'notNeeded'
+  // The leader may be promoting this learner right now.
+  if (!isVoter) return 'awaitingRemoval'
+  // The new majority can finish the handover, which is better than this process being killed.
+  if (!isNeeded && !isShrinking && closedMs >= WAIT_MS_MAX) return 'notNeeded'
+  const running = ours.filter(({ phase }) => phase === 'running')
+  const hasSuccessor = running.some(
+    ({ memberId, fitness, keepsDisk }) =>
+      !voters.includes(memberId!) && fitness !== 'unfit' && (keepsDisk || !self.keepsDisk),
+  )
+  if (hasSuccessor || (isShrinking && running.length > 0)) return 'handingOver'
+  if (!isNeeded) return 'notNeeded'
+  // A new voter that could not serve without this one is about to get the cluster for itself.
+  const hasNewVoter = stayingVoters(ours).some(({ opening }) => opening === 'waiting')
+  return hasNewVoter && !self.keepsDisk ? 'handingOver' : withoutSuccessor(departure, ours)
+}
+
+/** The cluster stops with this member. */
+function withoutSuccessor(departure: Departure, ours: readonly Report[]): LeaveReason {
+  const { self, contacts, cause } = departure
+  if (cause === 'exit') return 'noSuccessor'
+  // The data would end too, and a successor may be starting that DNS does not list yet.
+  if (!self.keepsDisk) return 'awaitingSuccessor'
+  const isAwaited = contacts.some(
+    ({ isStarting, isListed, report }) => isStarting || (isListed && report && !report.cluster),
+  )
+  if (isAwaited) return 'awaitingSuccessor'
+  return ours.every(({ phase }) => phase === 'closed') ? 'noSuccessor' : 'servingOthers'
+}
