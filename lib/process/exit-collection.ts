@@ -2,7 +2,16 @@
 // limit waits for a garbage collection that never comes, and the process hangs (nodejs/node#54918).
 // A collection just before the exit leaves those threads enough space.
 
-import { queryObjects } from 'node:v8'
+import { getHeapStatistics, queryObjects } from 'node:v8'
+
+const QUICK_GC_BYTES_MAX = 128 * 1024 * 1024
+const QUICK_QUERY_BYTES_MAX = 16 * 1024 * 1024
+
+/** False if the heap is so large that the collection could take a second. */
+export function isCollectionQuick(): boolean {
+  const bytesMax = globalThis.gc === undefined ? QUICK_QUERY_BYTES_MAX : QUICK_GC_BYTES_MAX
+  return getHeapStatistics().used_heap_size <= bytesMax
+}
 
 /** Makes this process collect its garbage when it exits. This is idempotent and needs no flag. */
 export function collectBeforeExit(): void {

@@ -20,3 +20,8 @@ export function warner(logger: Partial<MemberLogger> | undefined): Warn {
     else log.warn({}, message)
   }
 }
+
+/** Prints a process warning at once. During the exit, `emitWarning` and many loggers never would. */
+export function warnAtExit(message: string): void {
+  process.emit('warning', Object.assign(new Error(message), { name: 'RaftbaseWarning' }))
+}

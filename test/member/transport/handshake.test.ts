@@ -72,7 +72,7 @@ test('a failed lookup notifies all waiters, frees its slot, and is retried', () 
   for (let round = 0; round < 3; round++) {
     const errors: unknown[] = []
     for (const name of ['a', 'b', 'a', 'c', 'd']) lookup(name, {}, (error) => errors.push(error))
-    expect(running).toHaveLength(2)
+    expect(running).toHaveLength(1)
     while (running.length > 0) running.shift()!(failure, [])
     expect(errors).toEqual(Array.from({ length: 5 }, () => failure))
   }

@@ -8,7 +8,7 @@ function harness() {
   const lookupOne: Lookup = (name, _options, callback) => {
     asked.push({ name, answer: (address) => callback(null, address, 4) })
   }
-  const lookup = sharedLookup(lookupOne)
+  const lookup = sharedLookup(lookupOne, 2)
   const answers: string[] = []
   const ask = (name: string): void =>
     lookup(name, {}, (_error, address) => {

@@ -1,83 +1,119 @@
 // The program's side of the thread with the agent. It restarts a thread that fails, and ties the
 // handover of the seat to the end of the process, however the program brings that about.
 
-import { isMainThread, type Worker } from 'node:worker_threads'
-import { systemClock, systemTimers, type TimerHandle } from '../../../../lib/clock.ts'
+import type { Worker } from 'node:worker_threads'
+import { pause, systemClock, systemTimers, type TimerHandle } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { EXIT_FAILED } from '../../../../lib/process/exit-codes.ts'
-import { collectBeforeExit } from '../../../../lib/process/exit-collection.ts'
 import { HANDOVER_MS_MAX } from '../../server/discovery/decide.ts'
-import type { Phase } from '../../server/discovery/report.ts'
+import type { Phase, StopCause } from '../../server/discovery/report.ts'
 import { startThread } from '../../server/start-thread.ts'
-import { passiveListenerCount } from '../embed/managed/supervisor.ts'
+import { beforeProcessEnd, sharedCell } from '../embed/process/process-end.ts'
 import { deserializeError } from '../embed/serialized-error.ts'
-import type { FromInstance, InstanceData } from './thread.ts'
+import { warnAtExit } from '../warnings.ts'
+import type { InstanceSettings } from './instance-host.ts'
+import type { FromInstance, InstanceData, ToInstance } from './thread.ts'
 
-const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const
-/** This marks the signal listeners of every copy of this module, which are not the program's. */
-const OWN_LISTENER = Symbol.for('raftbase.stopListener')
-/** A member with a hung disk never stops. */
+/** A member with a hung disk never stops. The time that it stays as a last copy does not count. */
 const CLOSE_MS_MAX = HANDOVER_MS_MAX + 4000
 const RESTART_MS = 2000
-/** A second Ctrl-C ends the process without a handover. npm repeats the first one at once. */
-const REPEATED_SIGNAL_MS = 1000
+const CLOSE_POLL_MS = 10
+/** After this time, a last copy says why it stays, and lets the program's cleanup go on. */
+const LINGERING_MS = 3000
+const LINGERING =
+  'this process stays until another instance has taken over its data, because the cluster needs this copy and its disk is not kept: start another instance. A second Ctrl-C ends it now, and may lose the data'
 
 interface ThreadListener {
   message(message: Exclude<FromInstance, { type: 'ended' }>): void
   failed(error: Error): void
-  /** The process has had a signal to stop. Unless the program handles it, the process should exit. */
-  signalled(signal: { readonly isHandled: boolean }): void
+  /** The program handles a signal to stop. */
+  signalled(): void
+  /** A signal is about to end the process. This has to call `close`. */
+  leave(): Promise<void>
 }
 
 export class InstanceThread {
   readonly #data: InstanceData
   readonly #listener: ThreadListener
-  readonly #ended = Promise.withResolvers<void>()
+  readonly #removeHooks: () => void
+  readonly #closed = Promise.withResolvers<void>()
+  #ending: Promise<void> | undefined
   #worker: Worker | undefined
   #restart: TimerHandle | undefined
   #phase: Phase = 'running'
-  #signalledAtMs: number | undefined
+  #cause: StopCause = 'close'
+  #closedAtMs: number | undefined
+  #lastBeat: { readonly count: number; readonly atMs?: number } = { count: 0 }
+  #isLingering = false
 
   /** Throws CONFIG_INVALID if the thread's file is missing. */
-  constructor(data: Omit<InstanceData, 'ended'>, listener: ThreadListener) {
-    const ended = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
-    this.#data = { ...data, ended }
+  constructor(settings: InstanceSettings, listener: ThreadListener) {
+    this.#data = { ...settings, ended: sharedCell(), lastCopyBeats: sharedCell() }
     this.#listener = listener
     this.#start()
-    if (!isMainThread) return
-    Object.assign(this.#onSignal, { [OWN_LISTENER]: true })
-    // This listener comes first, so that it still counts a handler that was added with `once`.
-    for (const signal of STOP_SIGNALS) process.prependListener(signal, this.#onSignal)
-    process.on('exit', this.#onExit)
-    collectBeforeExit()
+    this.#removeHooks = beforeProcessEnd({
+      signalled: ({ isHandled }) => {
+        this.#enter('stopping', 'signal')
+        if (isHandled) listener.signalled()
+      },
+      stop: () => listener.leave().then(() => this.#ending),
+      exiting: () => {
+        this.#enter('closed', 'exit')
+        return () => Atomics.load(this.#data.ended, 0) === 1 || !this.#keepsWaiting(warnAtExit)
+      },
+      isLingering: () => this.#isLingering,
+    })
   }
 
   beginStop(): void {
-    if (this.#phase === 'running') this.#enter('stopping')
+    if (this.#phase === 'running') this.#enter('stopping', 'close')
   }
 
-  /** Resolves after the handover, within a bound. Never rejects. */
-  async close(): Promise<void> {
-    this.#enter('closed')
+  /** Resolves after the handover, or while a last copy keeps the process alive. Never rejects. */
+  close(): Promise<void> {
+    this.#ending ??= this.#end()
+    return this.#closed.promise
+  }
+
+  async #end(): Promise<void> {
+    this.#enter('closed', 'close')
     this.#restart?.cancel()
-    const limit = systemTimers.after(CLOSE_MS_MAX, this.#ended.resolve)
-    if (this.#worker !== undefined) await this.#ended.promise
-    limit.cancel()
+    const warn = (message: string): void => this.#listener.message({ type: 'warning', message })
+    while (this.#keepsWaiting(warn)) {
+      await pause(systemTimers, CLOSE_POLL_MS)
+      // The warning has been printed by now, so the program may exit.
+      if (this.#isLingering) this.#closed.resolve()
+    }
     void this.#worker?.terminate()
-    for (const signal of STOP_SIGNALS) process.off(signal, this.#onSignal)
-    process.off('exit', this.#onExit)
+    this.#removeHooks()
+    this.#closed.resolve()
   }
 
-  #enter(phase: Phase): void {
-    this.#phase = phase
-    this.#worker?.postMessage(phase, [])
+  /** This reads only shared memory, so it also works while the process exits. */
+  #keepsWaiting(warn: (message: string) => void): boolean {
+    if (this.#worker === undefined) return false
+    const nowMs = systemClock.monotonicMs()
+    const count = Atomics.load(this.#data.lastCopyBeats, 0)
+    this.#closedAtMs ??= nowMs
+    if (count !== this.#lastBeat.count) this.#lastBeat = { count, atMs: nowMs }
+    const { atMs = this.#closedAtMs } = this.#lastBeat
+    if (!this.#isLingering && atMs - this.#closedAtMs >= LINGERING_MS) {
+      this.#isLingering = true
+      warn(LINGERING)
+    }
+    return nowMs - atMs < CLOSE_MS_MAX
+  }
+
+  #enter(phase: Phase, cause: StopCause): void {
+    if (this.#phase !== 'closed') this.#phase = phase
+    if (this.#cause !== 'signal') this.#cause = cause
+    this.#worker?.postMessage({ phase: this.#phase, cause: this.#cause } satisfies ToInstance, [])
   }
 
   #start(): void {
     Atomics.store(this.#data.ended, 0, 0)
     const worker = startThread('raftbase-instance', { workerData: this.#data, name: 'raftbase' })
     this.#worker = worker
-    if (this.#phase !== 'running') this.#enter(this.#phase)
+    if (this.#phase !== 'running') this.#enter(this.#phase, this.#cause)
     worker.on('message', (message: FromInstance) => {
       if (message.type !== 'ended') return this.#listener.message(message)
       if (message.error !== undefined) this.#listener.failed(deserializeError(message.error))
@@ -92,7 +128,7 @@ export class InstanceThread {
 
   #onThreadExit(): void {
     this.#worker = undefined
-    if (this.#phase === 'closed') return this.#ended.resolve()
+    if (this.#phase === 'closed') return
     this.#restart = systemTimers.after(RESTART_MS, () => {
       try {
         this.#start()
@@ -101,25 +137,5 @@ export class InstanceThread {
         this.#onThreadExit()
       }
     })
-  }
-
-  readonly #onSignal = (signal: NodeJS.Signals): void => {
-    this.beginStop()
-    const others = process.listeners(signal).filter((listener) => !(OWN_LISTENER in listener))
-    const isHandled = others.length > passiveListenerCount()
-    const nowMs = systemClock.monotonicMs()
-    this.#signalledAtMs ??= nowMs
-    if (signal === 'SIGINT' && !isHandled && nowMs - this.#signalledAtMs > REPEATED_SIGNAL_MS) {
-      process.off('exit', this.#onExit)
-      process.exit(EXIT_FAILED)
-    }
-    this.#listener.signalled({ isHandled })
-  }
-
-  /** The thread still runs here, so a program that calls `process.exit` or crashes hands over too. */
-  readonly #onExit = (): void => {
-    if (this.#worker === undefined) return
-    this.#enter('closed')
-    Atomics.wait(this.#data.ended, 0, 0, CLOSE_MS_MAX)
   }
 }

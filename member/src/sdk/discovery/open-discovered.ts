@@ -8,6 +8,7 @@ import { PORT_OFFSETS } from '../../server/discovery/addresses.ts'
 import { withEnvironment } from '../embed/environment.ts'
 import { guarded, logLine, type MemberLogger } from '../embed/logger.ts'
 import { configOf } from '../embed/member-settings.ts'
+import { lostSignalWarning } from '../embed/process/launchers.ts'
 import type { MemberOptions } from '../embed/start-member.ts'
 import { warnOfLine } from '../embed/unmanaged/log-warnings.ts'
 import { accountOf } from '../login-options.ts'
@@ -15,6 +16,7 @@ import { OpenedClient } from '../open/client.ts'
 import { checkOptions } from '../options.ts'
 import { unlessAborted } from '../signals.ts'
 import { warner } from '../warnings.ts'
+import type { InstanceSettings } from './instance-host.ts'
 import { InstanceThread } from './instance-thread.ts'
 import { refuseReplaced } from './member-config.ts'
 import {
@@ -28,7 +30,6 @@ import {
   VARIABLES,
 } from './options.ts'
 import { locatingChannel, RoutedChannel } from './routed-channel.ts'
-import type { InstanceData } from './thread.ts'
 
 /** Resolves once the cluster serves, however long that takes. Warnings say what it waits for. */
 export async function openDiscovered(
@@ -50,6 +51,8 @@ export async function openDiscovered(
     return whenServed(new OpenedClient(channel.rpc, channel.access, { logger }), channel, signal)
   }
   refuseApplicationPort(discovery.basePort)
+  const lostSignal = lostSignalWarning()
+  if (lostSignal !== undefined) warner(logger)('lostSignal', lostSignal)
   const channel = new RoutedChannel(discovery.tls, account)
   const logLevel = logger === undefined ? 'warn' : config.logLevel
   const instance = new Instance(channel, { ...discovery, ...seating, config, logLevel }, logger)
@@ -83,11 +86,10 @@ class Instance extends OpenedClient {
   readonly #thread: InstanceThread
   readonly #log: MemberLogger
   #leaving: Promise<void> | undefined
-  #isExiting = false
 
   constructor(
     channel: RoutedChannel,
-    data: Omit<InstanceData, 'ended' | 'program'>,
+    data: Omit<InstanceSettings, 'program'>,
     logger: MemberLogger | undefined,
   ) {
     super(channel.rpc, channel.access, { logger })
@@ -116,11 +118,11 @@ class Instance extends OpenedClient {
           const text = `discovery has failed in this instance, and keeps restarting until you remove the cause: ${error.message}`
           warnOnce(error.message, text)
         },
-        signalled: ({ isHandled }) => {
-          if (!isHandled) void this.#exit()
+        signalled: () => {
           // The program's handler has no cluster to close yet.
-          else if (!isOpen) refused.reject(closedError())
+          if (!isOpen) refused.reject(closedError())
         },
+        leave: () => this.#leave(),
       },
     )
   }
@@ -137,14 +139,5 @@ class Instance extends OpenedClient {
       this.#thread.close(),
     )
     return this.#leaving
-  }
-
-  async #exit(): Promise<void> {
-    if (this.#isExiting) return
-    this.#isExiting = true
-    // The program's locks reject from now on, which it has no reason to expect.
-    process.on('uncaughtException', (err) => this.#log.info({ err }, 'interrupted by the stop'))
-    await this.#leave()
-    process.exit()
   }
 }

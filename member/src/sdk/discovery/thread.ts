@@ -2,7 +2,8 @@
 // the program blocks its event loop, and even while the process waits to exit.
 
 import { parentPort, workerData } from 'node:worker_threads'
-import type { Phase } from '../../server/discovery/report.ts'
+import { systemTimers } from '../../../../lib/clock.ts'
+import type { Phase, StopCause } from '../../server/discovery/report.ts'
 import type { SerializedError } from '../embed/port-messages.ts'
 import { serializeError } from '../embed/serialized-error.ts'
 import { type FromHost, InstanceHost, type InstanceSettings } from './instance-host.ts'
@@ -10,16 +11,29 @@ import { type FromHost, InstanceHost, type InstanceSettings } from './instance-h
 export interface InstanceData extends InstanceSettings {
   /** The thread sets this shared cell to 1 when it has ended. */
   readonly ended: Int32Array
+  /** The thread keeps incrementing this shared cell while it stays because the data depends on it. */
+  readonly lastCopyBeats: Int32Array
+}
+
+export interface ToInstance {
+  readonly phase: Phase
+  readonly cause: StopCause
 }
 
 export type FromInstance = FromHost | { readonly type: 'ended'; readonly error?: SerializedError }
+
+const BEAT_MS = 200
 
 const data = workerData as InstanceData
 const send = (message: FromInstance): void => parentPort!.postMessage(message, [])
 
 async function runThread(): Promise<void> {
   const thread = new InstanceHost(data, send)
-  parentPort!.on('message', (phase: Phase) => thread.enter(phase, 'close'))
+  const beat = (): void => {
+    if (thread.isLastCopy) Atomics.add(data.lastCopyBeats, 0, 1)
+  }
+  parentPort!.on('message', ({ phase, cause }: ToInstance) => thread.enter(phase, cause))
+  parentPort!.once('message', () => systemTimers.every(BEAT_MS, beat))
   try {
     await thread.run()
     send({ type: 'ended' })
@@ -27,7 +41,6 @@ async function runThread(): Promise<void> {
     send({ type: 'ended', error: serializeError(error) })
   }
   Atomics.store(data.ended, 0, 1)
-  Atomics.notify(data.ended, 0)
 }
 
 void runThread()

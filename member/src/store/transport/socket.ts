@@ -12,6 +12,7 @@ import {
   type ServerResponse,
 } from 'node:http'
 import { type LookupFunction, type Socket, type TcpNetConnectOpts, connect } from 'node:net'
+import { isMainThread } from 'node:worker_threads'
 import type { CertificateRefusal } from '../../../../lib/tls/validation.ts'
 import { Listener, type ListenerOptions } from '../../net/listener/listener.ts'
 import type { SecureServer, SecureServerOptions } from '../../net/tls/secure-server.ts'
@@ -52,7 +53,8 @@ export interface PeerSecurity {
  * and concurrent lookups of a name are shared.
  */
 export function tcpNetwork(security?: PeerSecurity, lookupOne?: Lookup): PeerNetwork {
-  const lookupShared = sharedLookup(lookupOne)
+  // Only a member in the main thread has its process to itself.
+  const lookupShared = sharedLookup(lookupOne, isMainThread ? PROCESS_LOOKUPS_MAX : 1)
   const order = new AddressOrder()
   const lookupSorted: LookupFunction = (host, options, callback) =>
     lookupShared(host, options, (error, address, family) => {
@@ -133,8 +135,8 @@ const LOOKUP_CALLBACKS_MAX = 16
 
 type LookupCallback = Parameters<LookupFunction>[2]
 
-/** Limits concurrent lookups, so that the disk always gets one of the pool's four threads. */
-const LOOKUPS_MAX = 2
+/** libuv runs this many lookups at once, for all threads of a process together. */
+const PROCESS_LOOKUPS_MAX = 2
 
 /** The system's DNS lookup, or a test's replacement. */
 export type Lookup = (
@@ -148,15 +150,16 @@ export type Lookup = (
 ) => void
 
 /**
- * Limits DNS lookups to one per name and two in total. An unresponsive name server blocks a thread
- * of libuv's pool, which the disk also needs. The queue is bounded by the number of peer URLs.
+ * Limits DNS lookups to one per name and `runningMax` in total. An unresponsive name server blocks a
+ * lookup for seconds, so the default leaves one of libuv's two to the program. The queue is bounded
+ * by the number of names.
  */
-export function sharedLookup(lookupOne: Lookup = lookup): LookupFunction {
+export function sharedLookup(lookupOne: Lookup = lookup, runningMax = 1): LookupFunction {
   const waiting = new Map<string, LookupCallback[]>()
   const queue: (() => void)[] = []
   let running = 0
   const runNext = (): void => {
-    if (running >= LOOKUPS_MAX) return
+    if (running >= runningMax) return
     const run = queue.shift()
     if (run === undefined) return
     running++

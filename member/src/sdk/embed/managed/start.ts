@@ -12,6 +12,7 @@ import { guarded, type MemberLogger } from '../logger.ts'
 import { EmbeddedMember } from '../member.ts'
 import { startMemberThread } from '../member-thread.ts'
 import type { ProgramMessage, ToMember } from '../port-messages.ts'
+import { sharedCell, untilSet } from '../process/process-end.ts'
 import type { MemberSettings } from '../settings.gen.ts'
 import { MachineRegistry } from './machine-registry.ts'
 import { readManagedSettings } from './settings.ts'
@@ -42,7 +43,7 @@ export async function startManagedMember(
   }
   const hasOperator = config.membershipFile !== undefined
   const isTrusted = hasOperator && account === undefined
-  const ended = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+  const ended = sharedCell()
   const managed = { ...settings, hasLogger: logger !== undefined, isTrusted, ended }
   const worker = startMemberThread({ config, logLevel, managed })
   const drain = hasOperator ? new HttpDrain(systemTimers, () => machines.report()) : undefined
@@ -57,9 +58,9 @@ export async function startManagedMember(
     credentials: () => credentialsOf(config, undefined),
     managed: { machines, hasOperator },
   })
-  const stopAtExit = (): void => {
+  const stopAtExit = (): (() => boolean) => {
     worker.postMessage([{ type: 'stop' } satisfies ToMember], [])
-    Atomics.wait(ended, 0, 0, STOP_TIMEOUT_MS)
+    return untilSet(ended, STOP_TIMEOUT_MS)
   }
   const duties = { stopAtExit, drain, machines, terminationLog, log }
   const supervisor = new Supervisor({ instance: member, ...duties })
