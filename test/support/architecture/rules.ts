@@ -184,7 +184,7 @@ function isCompositionRoot(path: string): boolean {
     'member/src/server/boot/front-ends.ts',
     'member/src/server/boot/open-directory.ts',
     'member/src/server/discovery/',
-    'member/src/sdk/discovery/thread.ts',
+    'member/src/sdk/discovery/instance-host.ts',
     'member/src/simulator/',
   ])
 }
