@@ -7,6 +7,8 @@ import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { credentialsFrom } from '../../../member/src/server/discovery/secret.ts'
+import { keepsDisk } from '../../../member/src/server/discovery/volume.ts'
+import { VERSION } from '../../../member/src/version.ts'
 import { CHROMIUM, expectText, launch, openPage, screenshot } from '../../console/browser.ts'
 import { BUNDLED_MEMBER } from '../../support/bundled-member.ts'
 import { BASE_PORT, newSecret, Platform } from '../discovery/platform.ts'
@@ -52,7 +54,9 @@ test('a lost majority is recovered from the survivor, and a late voter sets its 
   const listed = platform.environment
   const before = JSON.parse(await succeed(platform, 'status -o json'))
   const roles: string[] = before.instances.map(({ role }: { role: string }) => role)
-  expect(roles.toSorted()).toEqual(['client', 'follower', 'follower', 'leader'])
+  const fourth = keepsDisk(platform.folder) ? 'client' : 'learner'
+  expect(roles.toSorted()).toEqual([fourth, 'follower', 'follower', 'leader'].toSorted())
+  expect(before).toMatchObject({ faultTolerance: 1, versions: { [VERSION]: 4 }, problems: [] })
   expect(await fail(platform, 'recover --yes')).toContain('has a leader')
   // A leader has every acknowledged write, whereas a follower may lack the last ones.
   const { member } = before.instances[platform.all.indexOf(survivor!)]
@@ -60,8 +64,9 @@ test('a lost majority is recovered from the survivor, and a late voter sets its 
   await platform.kill(lost)
   await platform.until('the warning', () => survivor!.stderr.includes('npx raftbase recover'))
   expect(await succeed(platform, 'recover', listed)).toMatch(/1 of its 3[^]*Nothing was changed/)
-  const states = (await succeed(platform, 'status', listed)).match(/not answering|no leader/g)!
-  expect(states.toSorted()).toEqual(['no leader', 'not answering', 'not answering'])
+  const status = await succeed(platform, 'status', listed)
+  expect(status.match(/not answering/g)).toHaveLength(2)
+  expect(status).toMatch(/follower +no leader[^]*No voter is in service/)
   const { acknowledged, child } = survivor!
   expect(await succeed(platform, 'recover --yes', listed)).toMatch(/The new cluster \w+ serves/)
   expect(Number(await succeed(platform, `get count/${child.pid}`))).toBeGreaterThanOrEqual(
@@ -74,6 +79,26 @@ test('a lost majority is recovered from the survivor, and a late voter sets its 
   expect(existsSync(join(dataDir, `before-recovery-${before.cluster}/member.json`))).toBe(true)
   await platform.progress()
   await platform.expectNothingLost()
+})
+
+test('a misplaced restore, data from elsewhere and a guessable secret are each named', async () => {
+  const platform = new Platform()
+  platform.secret = 'your-super-secret-key-change-in-production'
+  // The first instance gets the lowest address, so that the command hears of its data first.
+  const [gone] = platform.launch(1)
+  await platform.kill([gone!])
+  const [voter] = await platform.start([ALONE])
+  await succeed(platform, 'snapshot save saved.snap')
+  await succeed(platform, 'snapshot restore saved.snap --data-dir data')
+  const dataDir = join(platform.folder, 'data')
+  const [misplaced] = platform.launch([{ dataDir: join(dataDir, 'n1') }])
+  expect(await misplaced!.exited).toEqual([1, null])
+  expect(misplaced!.stderr).toContain(`${dataDir} has a restored snapshot`)
+  const [held] = platform.launch([{ dataDir, host: gone!.host }])
+  await platform.until('the warning', () => held!.stderr.includes('does not open'))
+  const { stdout, stderr } = await start(platform, 'status').ended
+  expect(stdout).toMatch(/data from elsewhere[^]*leader +running[^]*1 of 1.*survives no failure/)
+  for (const text of [stderr, voter!.stderr]) expect(text).toMatch(/easy to guess.*openssl rand/)
 })
 
 test('commands follow the seat to another instance, and a snapshot starts a new cluster [nightly]', async () => {
@@ -149,7 +174,8 @@ test.skipIf(!CHROMIUM)('the console admits only its own page, and outlasts its v
   const browser = await launch()
   onTestFinished(() => browser.close())
   const page = await openPage(browser, `${link}#instances`)
-  await expectText(page.locator('.instances'), '1 member and 1 client')
+  const both = keepsDisk(platform.folder) ? '1 member and 1 client' : '2 members and 0 clients'
+  await expectText(page.locator('.instances'), both)
   await screenshot(page, 'discovered-instances')
   await platform.stop(first)
   await expectText(page.locator('.instances'), '1 member and 0 clients')

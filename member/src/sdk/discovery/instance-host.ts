@@ -9,17 +9,20 @@ import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
 import { createLogger, type Logger } from '../../../../lib/telemetry/logger.ts'
 import { findStore, refuseEtcdData } from '../../server/boot/etcd-data.ts'
 import { ignoreInGit } from '../../server/boot/ignore-data.ts'
+import { InstanceProbes } from '../../server/boot/instance-probes.ts'
 import { startMember } from '../../server/boot/server.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { addressOf, PORT_OFFSETS } from '../../server/discovery/addresses.ts'
 import { Agent, type AgentOptions } from '../../server/discovery/agent.ts'
 import { InstanceDirectory } from '../../server/discovery/directory.ts'
+import { GUESSABLE_SECRET } from '../../server/discovery/guessable-secret.ts'
 import { HttpsDiscovery, serveDiscovery } from '../../server/discovery/network.ts'
 import { ProblemLog } from '../../server/discovery/problems.ts'
 import type { Phase, StopCause } from '../../server/discovery/report.ts'
 import { Locator, type Route } from '../../server/discovery/route.ts'
 import {
   belongsToCluster,
+  checkMisplaced,
   type Claim,
   claimDirectory,
   claimUnusedData,
@@ -28,7 +31,8 @@ import {
 import { Survivor } from '../../store/node/start/survivor.ts'
 import { DiskFileSystem } from '../../store/wal/disk.ts'
 import { startAfterPredecessor } from '../embed/predecessor.ts'
-import { seatConfig } from './member-config.ts'
+import { withoutFlags } from '../embed/setting-names.ts'
+import { probeAddresses, seatConfig } from './member-config.ts'
 import { type Discovery, invalid, type Seating } from './options.ts'
 
 export interface InstanceSettings extends Discovery, Seating {
@@ -69,6 +73,8 @@ export class InstanceHost {
   readonly #ports: string
   readonly #common
   readonly #problems: ProblemLog
+  readonly #probes: InstanceProbes
+  readonly #warn = (message: string): void => this.#send({ type: 'warning', message })
 
   constructor(settings: InstanceSettings, send: (message: FromHost) => void) {
     const { host, basePort, tls, names, logLevel: level } = settings
@@ -91,6 +97,12 @@ export class InstanceHost {
       onRoute: (route: Route) => this.#sendRoute(route),
     }
     this.#problems = new ProblemLog(this.#common)
+    this.#probes = new InstanceProbes({
+      addresses: probeAddresses(settings, this.#warn),
+      agent: () => this.#agent,
+      log: this.#log,
+      warn: (message) => this.#warn(withoutFlags(message)),
+    })
   }
 
   /** True while a closed instance stays until it is killed, because the data depends on it. */
@@ -106,15 +118,19 @@ export class InstanceHost {
       systemTimers.after(LINGERING_MS, () => this.#problems.report('lingering', message))
     }
     if (this.#phase !== 'closed') this.#phase = phase
+    this.#probes.beginStop()
     this.#agent?.beginStop(this.#cause)
     if (phase === 'closed') this.#closing.abort()
   }
 
   async run(): Promise<void> {
+    if (this.#settings.hasGuessableSecret) this.#warn(GUESSABLE_SECRET)
     try {
       await this.#serve()
     } finally {
+      this.#closing.abort()
       this.#common.network.close()
+      await this.#probes.close()
     }
   }
 
@@ -123,6 +139,7 @@ export class InstanceHost {
     const server = (await this.#maybeListen()) ?? (await this.#standBy())
     if (server === undefined) return
     server.on('error', (err) => this.#log.warn({ err }, 'discovery connection not accepted'))
+    this.#probes.open()
     try {
       await this.#runAgents()
     } finally {
@@ -147,8 +164,10 @@ export class InstanceHost {
 
   /** Workers of one machine are one instance. Those without the port are clients until it is free. */
   async #standBy(): Promise<Server | undefined> {
-    const locator = new Locator({ ...this.#common, sibling: this.#localAddress })
+    const isStandby = (): boolean => this.#phase === 'running'
+    const locator = new Locator({ ...this.#common, sibling: this.#localAddress, isStandby })
     const check = systemTimers.after(STRANGER_MS, () => void this.#warnOfStranger())
+    void this.#openOwnProbes()
     try {
       while (await this.#pause(STANDBY_RETRY_MS)) {
         const server = this.#phase === 'running' ? await this.#maybeListen() : undefined
@@ -162,15 +181,25 @@ export class InstanceHost {
     }
   }
 
+  /** A port that the workers share belongs to the one with the agent, which opens it before it answers. */
+  async #openOwnProbes(): Promise<void> {
+    do {
+      const answer = await this.#common.network.ask(this.#localAddress, undefined)
+      const isChanging = 'kind' in answer && answer.detail === 'ECONNREFUSED'
+      if (!isChanging) return this.#probes.openIfFree()
+    } while (await this.#pause(STANDBY_RETRY_MS))
+  }
+
   async #warnOfStranger(): Promise<void> {
     const answer = await this.#common.network.ask(this.#localAddress, undefined)
     if (!('kind' in answer) || ['NOT_READY', 'ECONNREFUSED'].includes(answer.detail)) return
     const message = `another program uses ${this.#ports}, so this instance cannot vote: stop it, or give all instances another RAFTBASE_BASE_PORT`
-    this.#send({ type: 'warning', message })
+    this.#warn(message)
   }
 
   async #runAgents(): Promise<void> {
     refuseOtherLayouts(this.#dataDir)
+    checkMisplaced(this.#dataDir, this.#warn)
     // If the directory cannot be written, the next call says why.
     await ignoreInGit(this.#dataDir).catch((err) =>
       this.#log.warn({ err }, '.gitignore not written'),
@@ -214,7 +243,7 @@ export class InstanceHost {
       hasLongGrace: process.env['KUBERNETES_SERVICE_HOST'] !== undefined,
       localAddress: this.#localAddress,
       newId: randomId,
-      startMember: memberStarter(this.#settings, path, this.#log),
+      startMember: memberStarter(this.#settings, { ...this.#common, path, probes: this.#probes }),
     })
   }
 
@@ -247,6 +276,7 @@ export class InstanceHost {
 
   #sendRoute(route: Route): void {
     this.#isServed = route.isServed
+    this.#probes.follow(route)
     const isMember = this.#agent?.report.member !== undefined
     const summary = JSON.stringify([route, isMember])
     if (summary !== this.#lastRoute) this.#send({ type: 'route', route, isMember })
@@ -256,17 +286,24 @@ export class InstanceHost {
 
 function memberStarter(
   { config: base, tls, host, basePort }: InstanceSettings,
-  path: string,
-  log: Logger,
+  {
+    path,
+    log,
+    probes,
+    network,
+  }: { path: string; log: Logger; probes: InstanceProbes; network: HttpsDiscovery },
 ): AgentOptions['startMember'] {
-  return async (assignment, listedAs) => {
+  return async (assignment, address) => {
+    const listedAs = address && network.reachableAddress(address)
     const { name } = assignment.identity
     const config = seatConfig(base, { name, dataDir: path, tls, host, basePort, listedAs })
-    const running = await startMember(config, { log, assignment }).catch((cause: unknown) => {
-      if (!(cause instanceof RaftbaseError) || cause.code !== 'ADDRESS_IN_USE') throw cause
-      const message = `another program uses port ${String(cause.details['port'])}: stop it, or give all instances another RAFTBASE_BASE_PORT`
-      throw new RaftbaseError(cause.code, message, { cause })
-    })
+    const running = await startMember(config, { log, assignment, probes }).catch(
+      (cause: unknown) => {
+        if (!(cause instanceof RaftbaseError) || cause.code !== 'ADDRESS_IN_USE') throw cause
+        const message = `another program uses port ${String(cause.details['port'])}: stop it, or give all instances another RAFTBASE_BASE_PORT`
+        throw new RaftbaseError(cause.code, message, { cause })
+      },
+    )
     const { member } = running.node
     if (member !== undefined) return { ...running, member }
     await running.stop()

@@ -2,7 +2,7 @@
 // decides its name, addresses and certificates, and the program's options give the rest.
 
 import { networkInterfaces } from 'node:os'
-import { isLoopback } from '../../config/address.ts'
+import { isLoopback, isOverlapping, type ListenAddress } from '../../config/address.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import type { TlsUse } from '../../config/tls-config.ts'
 import {
@@ -15,7 +15,7 @@ import {
 import type { Listening } from '../../server/discovery/network.ts'
 import type { InstanceTls } from '../../server/discovery/secret.ts'
 import type { MemberSettings } from '../embed/settings.gen.ts'
-import { invalid } from './options.ts'
+import { invalid, type Seating } from './options.ts'
 
 const REPLACED: readonly (readonly [options: RegExp, remedy: string])[] = [
   [/^(join|initialCluster\w*|trustDataDir|standalone)$/, 'it finds the other instances itself'],
@@ -33,6 +33,24 @@ export function refuseReplaced(settings: MemberSettings): void {
     if (value === undefined || value === false || remedy === undefined) continue
     throw invalid(field, `cannot be combined with discovery, where ${remedy}: remove it`)
   }
+}
+
+/** Returns the addresses for probes and metrics, except those that a member will need. */
+export function probeAddresses(
+  settings: Seating & Listening & { readonly config: MemberConfig },
+  warn: (message: string) => void,
+): readonly ListenAddress[] {
+  const { config, basePort, host = '::' } = settings
+  const lastPort = basePort + PORT_OFFSETS.api
+  const { listenMetrics } = config.listenMetrics.length > 0 ? config : settings
+  return listenMetrics.filter((address) => {
+    const { port } = address
+    if (port < basePort || port > lastPort || !isOverlapping(address, { host, port })) return true
+    warn(
+      `probes and metrics are not served on port ${port}, because the instance needs ${basePort} to ${lastPort}: give listenMetricsUrls or RAFTBASE_LISTEN_METRICS_URLS another port`,
+    )
+    return false
+  })
 }
 
 interface Placement extends Listening {

@@ -10,9 +10,16 @@ import {
 } from '../../../../lib/config/typed-text.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { type ClientTls, readTls } from '../../client/credentials.ts'
-import { isLoopback, isWildcard } from '../../config/address.ts'
+import {
+  isLoopback,
+  isWildcard,
+  type ListenAddress,
+  parsePlainListenUrl,
+} from '../../config/address.ts'
+import { listOf } from '../../config/setting-values.ts'
 import { BASE_PORT_DEFAULT, splitAddress } from '../../server/discovery/addresses.ts'
 import type { CreatePolicy } from '../../server/discovery/decide.ts'
+import { isGuessable } from '../../server/discovery/guessable-secret.ts'
 import { parseBasePort, parseNames } from '../../server/discovery/names.ts'
 import { credentialsFrom, type InstanceTls, parseSecrets } from '../../server/discovery/secret.ts'
 import { FLAG, isWhole, type Validator, type Validators, NAME } from '../options.ts'
@@ -38,7 +45,8 @@ export interface SeatOptions {
   readonly listenHost?: string | undefined
 }
 
-type Options = DiscoverOptions & SeatOptions
+/** The option `listenMetricsUrls` is among the member's settings, so only its variable is read here. */
+type Options = DiscoverOptions & SeatOptions & { readonly listenMetricsUrls?: never }
 
 /** @internal */
 export const VARIABLES: Readonly<Record<keyof Options, string>> = {
@@ -49,6 +57,7 @@ export const VARIABLES: Readonly<Record<keyof Options, string>> = {
   create: 'RAFTBASE_CREATE',
   vote: 'RAFTBASE_VOTE',
   listenHost: 'RAFTBASE_LISTEN_HOST',
+  listenMetricsUrls: 'RAFTBASE_LISTEN_METRICS_URLS',
 }
 
 const TEXTS: Validator = {
@@ -76,6 +85,7 @@ export interface Discovery {
   readonly names: readonly string[]
   readonly tls: InstanceTls
   readonly basePort: number
+  readonly hasGuessableSecret?: boolean
 }
 
 /** @internal */
@@ -84,6 +94,8 @@ export interface Seating {
   readonly create: CreatePolicy
   readonly votes: boolean
   readonly host: string | undefined
+  /** These apply without the option `listenMetricsUrls`. */
+  readonly listenMetrics: readonly ListenAddress[]
 }
 
 /** @internal */
@@ -99,7 +111,10 @@ export function readDiscovery(
   const names = read(options, 'discover', (text) => parseNames(text, basePort))!
   const secrets = read(options, 'secret', parseSecrets)
   if (options.tls === undefined) {
-    if (secrets !== undefined) return { names, basePort, tls: credentialsFrom(secrets) }
+    if (secrets !== undefined) {
+      const hasGuessableSecret = secrets.some(isGuessable)
+      return { names, basePort, tls: credentialsFrom(secrets), hasGuessableSecret }
+    }
     const reason = `is missing, and discovery needs it to keep strangers out: create one with "openssl rand -hex 32", and give it to all instances`
     throw invalid(VARIABLES.secret, reason)
   }
@@ -123,6 +138,7 @@ export function readSeating(options: SeatOptions, { names }: Discovery): Seating
     create: read(options, 'create', oneOf(['majority', 'alone', 'never'])) ?? 'majority',
     votes: read(options, 'vote', parseBoolean) ?? true,
     host: host === undefined || isWildcard(host) ? undefined : host,
+    listenMetrics: read(options, 'listenMetricsUrls', listOf(parsePlainListenUrl)) ?? [],
   }
 }
 

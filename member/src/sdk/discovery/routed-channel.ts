@@ -8,6 +8,7 @@ import type { Channel, Listener, Reply, SendOptions, StreamingCall } from '../..
 import type { Access } from '../../client/dial.ts'
 import { Http2Channel } from '../../client/http2-channel.ts'
 import { type Account, withLogin } from '../../client/login.ts'
+import { GUESSABLE_SECRET } from '../../server/discovery/guessable-secret.ts'
 import { HttpsDiscovery } from '../../server/discovery/network.ts'
 import type { Warn } from '../../server/discovery/problems.ts'
 import { Locator, type Route } from '../../server/discovery/route.ts'
@@ -91,10 +92,11 @@ export class RoutedChannel implements Channel {
 
 /** Returns the channel of a program that only looks for the voters, and never becomes one. */
 export function locatingChannel(
-  { names, tls }: Discovery,
+  { names, tls, hasGuessableSecret }: Discovery,
   account: Account | undefined,
   warn: Warn,
 ): RoutedChannel {
+  if (hasGuessableSecret) warn('guessableSecret', GUESSABLE_SECRET)
   return new RoutedChannel(tls, account, (onRoute) => {
     const network = new HttpsDiscovery(tls)
     const times = { clock: systemClock, timers: systemTimers }

@@ -20,6 +20,7 @@ import type { ConnectionLimit } from '../../net/listener/connection-limit.ts'
 import { HttpDrain } from '../../net/listener/http-drain.ts'
 import type { Listener } from '../../net/listener/listener.ts'
 import { http2Bytes } from './connection-plan.ts'
+import type { InstanceProbes } from './instance-probes.ts'
 import { listening, listenOnAllOfLocalhost } from './listening.ts'
 import type { LiveConfig } from './live-config.ts'
 import type { MemberHost } from '../../store/node/host.ts'
@@ -123,9 +124,27 @@ function endCallsWhenParked(host: MemberHost, grpc: GrpcServer): void {
 }
 
 export async function openProbes(
-  options: ClientOptions,
-  address: ListenAddress,
-): Promise<Listener> {
+  options: ClientOptions & { readonly probes: InstanceProbes | undefined },
+  lifecycle: Lifecycle,
+): Promise<void> {
+  const { config, probes, host: node, registry: metrics, connections } = options
+  if (probes !== undefined) {
+    return lifecycle.start({
+      name: 'probes',
+      open: async () => probes.attach({ node, metrics, timers: systemTimers }, connections),
+      close: async () => probes.detach(),
+    })
+  }
+  for (const address of config.listenMetrics) {
+    await lifecycle.start({
+      name: 'probes',
+      open: () => openProbePort(options, address),
+      close: (listener) => listener.destroy(),
+    })
+  }
+}
+
+async function openProbePort(options: ClientOptions, address: ListenAddress): Promise<Listener> {
   const { config, host, log, registry, security, probeMetrics } = options
   const shared = { node: host, metrics: registry, log, budget: options.budget }
   const healthTimeoutMs = HEALTH_ELECTIONS * config.electionMs

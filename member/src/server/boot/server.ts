@@ -24,6 +24,7 @@ import { DiskSpace, diskCapacityOf } from './disk-space.ts'
 import { refuseEtcdData } from './etcd-data.ts'
 import { createBudget, openClients, openProbes, openRest } from './front-ends.ts'
 import type { Accept } from '../../net/grpc/connection.ts'
+import type { InstanceProbes } from './instance-probes.ts'
 import { LastContact } from './last-contact.ts'
 import { checkLimits, SHUTDOWN_TRANSFER_TIMEOUT_MS } from '../../config/limits.ts'
 import type { ConnectionLimit } from '../../net/listener/connection-limit.ts'
@@ -105,6 +106,8 @@ export async function startMember(
     /** If it returns true at shutdown, all members are stopping, so none could take over. */
     readonly skipsTransfer?: () => boolean
     readonly assignment?: Assignment
+    /** They serve the metrics URLs in the member's place. */
+    readonly probes?: InstanceProbes
   },
 ): Promise<RunningMember> {
   checkLimits()
@@ -121,6 +124,7 @@ export async function startMember(
       testClock: deps.testClock,
       skipsTransfer: deps.skipsTransfer,
       assignment: deps.assignment,
+      probes: deps.probes,
       log,
       lifecycle,
       onFailure: failed.resolve,
@@ -145,6 +149,7 @@ interface OpenOptions {
   readonly testClock: Clock | undefined
   readonly skipsTransfer: (() => boolean) | undefined
   readonly assignment: Assignment | undefined
+  readonly probes: InstanceProbes | undefined
   readonly log: Logger
   readonly lifecycle: Lifecycle
   readonly onFailure: (error: Error) => void
@@ -186,13 +191,7 @@ async function openAll(options: OpenOptions): Promise<FrontEnds> {
   const budget = createBudget({ config, log, registry, connections })
   const bounds = { budget, connections }
   const opening = { ...options, host, registry, security, probeMetrics, view, ...bounds }
-  for (const address of config.listenMetrics) {
-    await lifecycle.start({
-      name: 'probes',
-      open: () => openProbes(opening, address),
-      close: (listener) => listener.destroy(),
-    })
-  }
+  await openProbes(opening, lifecycle)
   await lifecycle.start({
     name: 'member',
     open: () => Promise.resolve(),

@@ -14,6 +14,7 @@ import { listenHost } from '../../../../lib/net/listen.ts'
 import { sharedLookup } from '../../store/transport/socket.ts'
 import { addressOf, PORT_OFFSETS, splitAddress } from './addresses.ts'
 import type { Agent } from './agent.ts'
+import { DualStack } from './dual-stack.ts'
 import type { Failure, Report } from './report.ts'
 import { ANY_HOST, type InstanceTls } from './secret.ts'
 import type { DiscoveryNetwork, Greeting } from './survey.ts'
@@ -39,6 +40,8 @@ export class HttpsDiscovery implements DiscoveryNetwork {
   readonly #own: Listening | undefined
   readonly #lookup = sharedLookup()
   readonly #dns = new Resolver({ timeout: ASK_MS, tries: 1 })
+  readonly #stacks = new Map<string, DualStack>()
+  #isClosed = false
 
   constructor(tls: InstanceTls, own?: Listening) {
     const trust = { ...tls, ...ANY_HOST, allowPartialTrustChain: true }
@@ -51,23 +54,40 @@ export class HttpsDiscovery implements DiscoveryNetwork {
     const { host, port } = splitAddress(name)
     if (isIP(host) !== 0) return [name]
     const found = await this.#resolve(host)
-    // If the name is also this container's host name, /etc/hosts hides the other instances.
-    const isOwn = found.length === 1 && host === hostname().toLowerCase()
-    const type = isIP(found[0] ?? '') === 6 ? 'AAAA' : 'A'
-    // A machine's own name need not be in DNS at all.
-    const all = isOwn ? await this.#dns.resolve(host, type).catch(() => found) : found
-    return (all.includes(found[0]!) ? all : found).map((address) => addressOf(address, port))
+    const ownFamily = isIP(this.#own?.host ?? '')
+    const list = async (family: number): Promise<readonly string[]> => {
+      if (ownFamily !== 0 && ownFamily !== family) return []
+      const some = found.filter((address) => isIP(address) === family)
+      return (await this.#withHidden(host, some)).map((address) => addressOf(address, port))
+    }
+    const [four, six] = await Promise.all([list(4), list(6)])
+    // A comparison would open connections that nothing closes.
+    if (this.#isClosed) return []
+    const stack = this.#stacks.get(name) ?? new DualStack((one) => this.ask(one, undefined))
+    this.#stacks.set(name, stack)
+    return stack.choose({ 4: four, 6: six })
+  }
+
+  /** An instance reaches itself in both families. Returns its address in the one that others reach. */
+  reachableAddress(own: string): string {
+    return [...this.#stacks.values()].flatMap((stack) => stack.twinOf(own) ?? [])[0] ?? own
   }
 
   #resolve(host: string): Promise<readonly string[]> {
     return new Promise((resolve) => {
       this.#lookup(host, { all: true }, (error, found) => {
-        const all = error === null && Array.isArray(found) ? found : []
-        // A dual-stack name lists every instance twice.
-        const family = isIP(this.#own?.host ?? '') || (all.some((one) => one.family === 4) ? 4 : 6)
-        resolve(all.flatMap((one) => (one.family === family ? one.address : [])))
+        resolve(error === null && Array.isArray(found) ? found.map((one) => one.address) : [])
       })
     })
+  }
+
+  /** If the name is also this container's host name, /etc/hosts hides the other instances. */
+  async #withHidden(host: string, found: readonly string[]): Promise<readonly string[]> {
+    if (found.length !== 1 || host !== hostname().toLowerCase()) return found
+    const type = isIP(found[0]!) === 6 ? 'AAAA' : 'A'
+    // A machine's own name need not be in DNS at all.
+    const all = await this.#dns.resolve(host, type).catch(() => found)
+    return all.includes(found[0]!) ? all : found
   }
 
   async ask(address: string, greeting: Greeting | undefined): Promise<Report | Failure> {
@@ -78,7 +98,9 @@ export class HttpsDiscovery implements DiscoveryNetwork {
       return { kind: 'silent', detail: 'another server answers' }
     } catch (error) {
       const { code: detail = 'another server answers' } = error as NodeJS.ErrnoException
-      return { kind: UNTRUSTED.test(detail) ? 'untrusted' : 'silent', detail }
+      if (UNTRUSTED.test(detail)) return { kind: 'untrusted', detail }
+      for (const stack of this.#stacks.values()) stack.onSilence(address)
+      return { kind: 'silent', detail }
     }
   }
 
@@ -93,6 +115,7 @@ export class HttpsDiscovery implements DiscoveryNetwork {
   }
 
   close(): void {
+    this.#isClosed = true
     this.#pool.destroy()
     this.#dns.cancel()
   }

@@ -2,7 +2,7 @@
 // directory itself, and further ones are `instance-2`, `instance-3` and so on inside it.
 
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { type DirectoryLock, type FileSystem, lockDirectory } from '../../store/wal/file-system.ts'
 import {
@@ -11,10 +11,13 @@ import {
   RECORD_FILE,
   RESTORED_FILE,
 } from '../../store/wal/metadata.ts'
+import { hasMemberData, isUnstartedRestore } from '../boot/etcd-data.ts'
 
 const DIRECTORIES_MAX = 256
 /** A blank directory has the rank 0, and that of a client 1. */
 const RANK_OF_DATA = 2
+/** Instances create these inside the data directory. */
+const OWN_FOLDER = /^(instance-\d+$|before-recovery-|unidentified)/
 const MOUNTS = '/proc/self/mountinfo'
 const TEMPORARY_TYPES = ['overlay', 'fuse.fuse-overlayfs', 'aufs', 'tmpfs', 'ramfs']
 
@@ -49,6 +52,32 @@ export function claimUnusedData(
 /** True if any directory of this volume has a member's data, or remembers a cluster. */
 export function belongsToCluster(dataDir: string): boolean {
   return rankDirectories(dataDir)[0]!.rank > 0
+}
+
+/**
+ * Looks for data one level above or below `dataDir`, where no instance would use it. Throws
+ * DATA_DIR_UNUSABLE if an empty store would take the place of a restored one. Other data may be
+ * another program's, so it only gets a warning.
+ */
+export function checkMisplaced(dataDir: string, warn: (message: string) => void): void {
+  const nearby = [dirname(dataDir), ...foreignEntries(dataDir)]
+  const isBlank = !belongsToCluster(dataDir)
+  const restored = nearby.find(isUnstartedRestore)
+  const found = restored ?? (isBlank ? nearby.find(hasMemberData) : undefined)
+  if (found === undefined) return
+  const message = `${found} has ${restored ? 'a restored snapshot' : "a member's data"}, but this instance uses ${dataDir}: set RAFTBASE_DATA_DIR or dataDir to ${found} to serve that data, or move it elsewhere`
+  if (restored === undefined || !isBlank) return warn(message)
+  throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details: { directory: dataDir } })
+}
+
+function foreignEntries(dataDir: string): readonly string[] {
+  try {
+    const names = readdirSync(dataDir).filter((name) => !OWN_FOLDER.test(name))
+    return names.slice(0, DIRECTORIES_MAX).map((name) => join(dataDir, name))
+  } catch {
+    // The directory is new, or locking it says why it cannot be read.
+    return []
+  }
 }
 
 function rankDirectories(dataDir: string): readonly { path: string; rank: number }[] {

@@ -23,7 +23,6 @@ import {
   getReadiness,
   getStartup,
   type Probe,
-  type ProbeServices,
 } from './routes/health.ts'
 
 const REQUEST_TIMEOUT_MS = 5_000
@@ -31,17 +30,15 @@ const IDLE_TIMEOUT_MS = 30_000
 const CONNECTIONS_MAX = 256
 const HEADER_BYTES_MAX = 8 * 1024
 
-const PROBES: ReadonlyMap<string, Probe> = new Map(
-  Object.entries({
-    '/startupz': getStartup,
-    '/livez': getLiveness,
-    '/readyz': getReadiness,
-    [APPLICATION_READY_PATH]: getApplicationReadiness,
-    '/healthz': getHealth,
-    '/health': getHealth,
-    '/metrics': getMetrics,
-  }),
-)
+const PROBES: Readonly<Record<string, Probe>> = {
+  '/startupz': getStartup,
+  '/livez': getLiveness,
+  '/readyz': getReadiness,
+  [APPLICATION_READY_PATH]: getApplicationReadiness,
+  '/healthz': getHealth,
+  '/health': getHealth,
+  '/metrics': getMetrics,
+}
 
 /** Returns a server that is not listening yet. The caller starts and closes it. */
 export function createProbeServer(options: {
@@ -53,9 +50,23 @@ export function createProbeServer(options: {
 }): Server {
   const { node, application, metrics, log } = options
   const services = { node, application, metrics, timers: systemTimers }
+  return serveProbes(PROBES, { services, log, budget: options.budget })
+}
+
+/** Returns a server for the probes at these paths, which is not listening yet. */
+export function serveProbes<Services>(
+  paths: Readonly<Record<string, Probe<Services>>>,
+  options: {
+    readonly services: Services
+    readonly budget?: ByteBudget
+    readonly log: Pick<Logger, 'error'>
+  },
+): Server {
+  const { services, budget, log } = options
+  const probes = new Map(Object.entries(paths))
   return simpleServer({
-    handle: (request) => respondTo(request, services),
-    onResponded: (response) => chargeResponse(options.budget, response),
+    handle: (request) => respondTo(request, probes, services),
+    onResponded: (response) => budget && chargeResponse(budget, response),
     failure: problemResponse(undefined),
     log,
     connectionsMax: CONNECTIONS_MAX,
@@ -65,13 +76,14 @@ export function createProbeServer(options: {
   })
 }
 
-function respondTo(
+function respondTo<Services>(
   { method, path }: SimpleRequest,
-  services: ProbeServices,
+  probes: ReadonlyMap<string, Probe<Services>>,
+  services: Services,
 ): BufferedResponse | Promise<BufferedResponse> {
-  const probe = PROBES.get(path)
+  const probe = probes.get(path)
   if (probe === undefined) {
-    const details = { accepted: [...PROBES.keys()].join(', ') }
+    const details = { accepted: [...probes.keys()].join(', ') }
     const message = otherPortDetail('probes and metrics only; the REST API is at -api-addr')
     return problemResponse(new RaftbaseError('ROUTE_NOT_FOUND', message, { details }))
   }

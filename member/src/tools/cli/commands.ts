@@ -53,7 +53,7 @@ member. LAG is the number of log entries by which a member trails the most advan
 (ready), "not ready", "alarm: NOSPACE" (ready, but out of space and rejecting writes), or "unreachable" (the
 member did not respond to this command). The command fails if the endpoints belong to different clusters.
 
-With discovery, it first lists every instance with its address and role, even without a majority or a cluster.`,
+With discovery, it first lists every instance with its address, role and version, even without a majority or a cluster. The last line says how many failures the cluster survives. A secret that is easy to guess gets a warning.`,
     exitCodes:
       '0 an endpoint answered, 1 none did or their clusters differ, 2 malformed command line',
     run: async (command, argv) => (await import('./membership/status.ts')).runStatus(command, argv),

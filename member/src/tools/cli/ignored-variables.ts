@@ -12,7 +12,7 @@ import type { Command } from './command.ts'
 const IMAGE_DATA_DIR = { field: 'RAFTBASE_DATA_DIR', value: '/data' }
 /** A command that runs in an instance's container inherits these from the program. */
 const OF_INSTANCE =
-  /^RAFTBASE_(DISCOVER|SECRET|VOTERS|CREATE|VOTE|LISTEN_HOST|DATA_DIR|STANDALONE)$/
+  /^RAFTBASE_(DISCOVER|SECRET|VOTERS|CREATE|VOTE|LISTEN_(HOST|METRICS_URLS)|DATA_DIR|STANDALONE)$/
 
 /** True if the environment is that of a program which uses discovery. */
 export function isInInstance(environment: Readonly<Record<string, string | undefined>>): boolean {

@@ -34,7 +34,9 @@ export interface ProbeServices {
 const OK = { 200: content('text/plain', { type: 'string' }, 'The text `ok`.') }
 const OK_OR_NOT_READY = { ...OK, ...problems(503) }
 
-export type Probe = (services: ProbeServices) => BufferedResponse | Promise<BufferedResponse>
+export type Probe<Given = ProbeServices> = (
+  services: Given,
+) => BufferedResponse | Promise<BufferedResponse>
 
 /** These routes have no query schema, because the probes of other systems add parameters. */
 export async function healthRoutes(app: TypedApp, services: Services): Promise<void> {
@@ -109,7 +111,9 @@ export function getApplicationReadiness(services: ProbeServices): BufferedRespon
   return notReady(problem, 'application')
 }
 
-export async function getMetrics(services: ProbeServices): Promise<BufferedResponse> {
+export async function getMetrics(
+  services: Pick<ProbeServices, 'metrics'>,
+): Promise<BufferedResponse> {
   return textResponse(await services.metrics.render(), METRICS_CONTENT_TYPE)
 }
 
@@ -117,6 +121,6 @@ function isTickStale(node: MemberNode): boolean {
   return (node.tickAgeMs() ?? 0) > TICK_AGE_MAX_MS
 }
 
-function notReady(message: string, reason: string): BufferedResponse {
+export function notReady(message: string, reason: string): BufferedResponse {
   return problemResponse(new RaftbaseError('NOT_READY', message, { details: { reason } }))
 }

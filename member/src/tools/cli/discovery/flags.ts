@@ -3,6 +3,7 @@
 
 import { parseLeniently, unwrap } from '../../../../../lib/config/typed-text.ts'
 import { BASE_PORT_DEFAULT } from '../../../server/discovery/addresses.ts'
+import { isGuessable } from '../../../server/discovery/guessable-secret.ts'
 import { parseBasePort, parseNames } from '../../../server/discovery/names.ts'
 import { ANY_HOST, credentialsFrom, parseSecrets } from '../../../server/discovery/secret.ts'
 import type { ClientTls } from '../../../client/rest-client/credentials.ts'
@@ -49,6 +50,11 @@ export function readNames(flags: CommandFlags): readonly string[] | undefined {
   }
   const basePort = flags.read('base-port', BASE_PORT_DEFAULT, parseBasePort)
   return flags.read('discover', [], (text) => parseNames(text, basePort))
+}
+
+export function usesGuessableSecret(flags: CommandFlags): boolean {
+  const secrets = parseLeniently(unwrap(process.env[SECRET] ?? ''), parseSecrets)
+  return flags.fieldsOf(TLS_FLAGS).length === 0 && secrets.ok && secrets.value.some(isGuessable)
 }
 
 /** Files win over the secret, which also opens an instance that -endpoints names. */

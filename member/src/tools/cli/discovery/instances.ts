@@ -13,6 +13,7 @@ import {
   type Report,
   reportsOf,
 } from '../../../server/discovery/report.ts'
+import { releaseOf, summaryOf } from '../../../server/discovery/summary.ts'
 import type { ClientTls } from '../../../client/rest-client/credentials.ts'
 import { renderTable } from '../output/table.ts'
 
@@ -34,9 +35,11 @@ export function openNetwork({ ca, cert, key }: ClientTls): HttpsDiscovery {
 export async function findInstances(names: readonly string[], tls: ClientTls): Promise<Instances> {
   const network = openNetwork(tls)
   const { contacts, unresolved } = await askAll(network, names).finally(() => network.close())
-  const all = reportsOf(contacts)
-  if (all.length === 0) throw whyNoAnswer(contacts, names)
-  const current = contacts.filter(({ report }) => !isSuperseded(report?.cluster, all))
+  if (reportsOf(contacts).length === 0) throw whyNoAnswer(contacts, names)
+  const held = reportsOf(contacts).filter(({ isHeldBack }) => isHeldBack)
+  const admitted = contacts.filter(({ report }) => !report?.isHeldBack)
+  const all = reportsOf(admitted)
+  const current = admitted.filter(({ report }) => !isSuperseded(report?.cluster, all))
   const cluster = reportsOf(current).find((report) => report.cluster)?.cluster
   const problems = problemsOf({ contacts: current, unresolved, isSurveyed: true, names, cluster })
   const split = problems.find(({ kind }) => kind === 'twoClusters')
@@ -44,7 +47,12 @@ export async function findInstances(names: readonly string[], tls: ClientTls): P
   const running = current.filter(({ report }) => report?.member && report.cluster === cluster)
   const serving = running.filter(({ report }) => isServing(report))
   const endpoints = (serving.length > 0 ? serving : running).map((one) => urlOf(one.address, 'api'))
-  return { contacts, cluster, endpoints, problems: problems.map(({ message }) => message) }
+  const messages = [...problems.map(({ message }) => message), ...held.map(whyHeldBack)]
+  return { contacts, cluster, endpoints, problems: messages }
+}
+
+function whyHeldBack({ program }: Report): string {
+  return `${program} does not open, because it has data from elsewhere: read the warnings there`
 }
 
 /** Throws the most likely cause if no member runs. */
@@ -107,17 +115,31 @@ export function describeInstances({ contacts, cluster }: Instances) {
       role: report?.member?.role ?? (report?.cluster && !report.memberId ? 'client' : null),
       state: stateOf(contact, cluster),
       member: report?.memberId ? report.name : null,
+      version: report ? releaseOf(report) : null,
     }
   })
   const cells = rows.map((row) => Object.values(row).map((value) => value ?? '-'))
-  return { rows, table: renderTable(['INSTANCE', 'ADDRESS', 'ROLE', 'STATE', 'MEMBER'], cells) }
+  const headings = ['INSTANCE', 'ADDRESS', 'ROLE', 'STATE', 'MEMBER', 'VERSION']
+  return { rows, table: renderTable(headings, cells) }
+}
+
+/** Says how many failures the cluster survives. */
+export function describeCluster({ contacts, cluster }: Instances) {
+  const summary = summaryOf(inCluster(reportsOf(contacts), cluster))
+  const { voters, servingVoters, faultTolerance } = summary
+  if (servingVoters === 0) return { summary, sentence: 'No voter is in service.\n' }
+  const failures = `${faultTolerance || 'no'} ${faultTolerance > 1 ? 'failures' : 'failure'}`
+  const sentence = `Voters in service: ${servingVoters} of ${voters}. The cluster survives ${failures} of a voter.\n`
+  return { summary, sentence }
 }
 
 function stateOf({ report, failure }: Contact, cluster: string | undefined): string {
   if (report === undefined) return failure?.kind === 'untrusted' ? 'other secret' : 'not answering'
   if (report.phase !== 'running') return 'stopping'
+  if (report.isHeldBack) return 'data from elsewhere'
   if (cluster === undefined || report.cluster !== cluster) return 'waiting for a cluster'
   if (report.fitness === 'unfit') return 'member failing'
-  if (report.member === undefined) return report.memberId ? 'member starting' : 'running'
-  return report.member.leader === undefined ? 'no leader' : 'running'
+  if (report.memberId && !report.member) return 'member starting'
+  if (report.member && report.member.leader === undefined) return 'no leader'
+  return report.opening === 'waiting' ? 'opening' : 'running'
 }

@@ -58,7 +58,7 @@ export function runRecover(command: Command, argv: readonly string[]): Promise<n
 
 /** Throws unless a recovery is needed, and the position of every reachable survivor is known. */
 export function planRecovery({ contacts, cluster, problems }: Instances) {
-  const ours = inCluster(reportsOf(contacts), cluster)
+  const ours = inCluster(reportsOf(contacts), cluster).filter(({ isHeldBack }) => !isHeldBack)
   const count = `${runningVoters(ours).length} of its ${votersOf(ours).length} voters`
   if (hasLeader(ours)) throw unsafe('the cluster has a leader, and needs no recovery')
   if (hasMajority(ours)) {

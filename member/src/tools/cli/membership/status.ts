@@ -7,13 +7,15 @@ import {
   ABSENT_INITIAL_MEMBER_RISK,
   isAbsentInitialMember,
 } from '../../../server/boot/absent-initial-members.ts'
+import { GUESSABLE_SECRET } from '../../../server/discovery/guessable-secret.ts'
 import type { Node, Status } from '../../../wire/rest-contract.ts'
 import { CommandError, type Printed, printWarning, runClientCommand } from '../client/command.ts'
 import type { ClusterClient } from '../../../client/rest-client/cluster-client.ts'
 import type { Command } from '../command.ts'
 import { isAuthRefusal, type MemberClient } from '../../../client/rest-client/member-client.ts'
 import { whyDifferentClusters } from '../client/one-cluster.ts'
-import { describeInstances, type Instances } from '../discovery/instances.ts'
+import { usesGuessableSecret } from '../discovery/flags.ts'
+import { describeCluster, describeInstances, type Instances } from '../discovery/instances.ts'
 import { renderTable } from '../output/table.ts'
 
 /**
@@ -55,10 +57,11 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
   return runClientCommand({
     command,
     argv,
-    read: () => undefined,
+    read: (flags) => (usesGuessableSecret(flags) ? [GUESSABLE_SECRET] : []),
     worksWithoutMembers: true,
-    run: async (cluster, _own, { instances }) => {
-      if (instances !== undefined) return statusWithInstances(cluster, instances)
+    run: async (cluster, warnings, { instances }) => {
+      if (instances !== undefined) return statusWithInstances(cluster, instances, warnings)
+      for (const warning of warnings) printWarning(warning)
       const [rows, split] = await Promise.all([readRows(cluster), whyDifferentClusters(cluster)])
       if (split !== undefined) throw new CommandError(split, 'CLUSTER_MISMATCH')
       for (const { name } of rows.filter((row) => row.neverJoined)) {
@@ -73,9 +76,13 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
 }
 
 /** The instances are shown even if no member runs or responds. */
-async function statusWithInstances(client: ClusterClient, instances: Instances): Promise<Printed> {
+async function statusWithInstances(
+  client: ClusterClient,
+  instances: Instances,
+  warnings: readonly string[],
+): Promise<Printed> {
   const { cluster = null, endpoints } = instances
-  const problems = [...instances.problems]
+  const problems = [...instances.problems, ...warnings]
   let members: readonly MemberRow[] = []
   try {
     if (endpoints.length > 0) members = await readRows(client)
@@ -86,8 +93,11 @@ async function statusWithInstances(client: ClusterClient, instances: Instances):
   for (const problem of problems) printWarning(problem)
   if (members.some((row) => row.keepsHistory)) printError(HISTORY_ADVICE)
   const { rows, table } = describeInstances(instances)
-  const text = members.length === 0 ? table : `${table}\n${renderRows(members)}`
-  return { json: { cluster, instances: rows, members, problems }, text }
+  const { summary, sentence } = describeCluster(instances)
+  const text = [table, members.length > 0 && renderRows(members), sentence]
+    .filter(Boolean)
+    .join('\n')
+  return { json: { cluster, ...summary, instances: rows, members, problems }, text }
 }
 
 /** Rejects if no endpoint responds. Any other member may be unreachable. */

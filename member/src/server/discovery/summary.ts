@@ -1,0 +1,47 @@
+// Sums up a cluster for probes, metrics and `raftbase status`, so that all three say the same.
+
+import { faultToleranceOf } from '../../../../lib/health.ts'
+import { isServing, type Report, runningVoters, votersOf } from './report.ts'
+
+export const ROLES = ['leader', 'follower', 'learner', 'client'] as const
+
+export type Role = (typeof ROLES)[number]
+
+export interface ClusterSummary {
+  readonly voters: number
+  readonly servingVoters: number
+  /** The number of voters that may fail at once. A learner adds nothing until it has a seat. */
+  readonly faultTolerance: number
+  /** These count the instances that answer. */
+  readonly roles: Readonly<Record<string, number>>
+  readonly versions: Readonly<Record<string, number>>
+}
+
+/** `all` are the reports of one cluster. */
+export function summaryOf(all: readonly Report[]): ClusterSummary {
+  const reports = all.filter(({ isHeldBack }) => !isHeldBack)
+  const voters = votersOf(reports).length
+  const serving = runningVoters(reports).filter(isServing)
+  // Copies of one data directory have one vote.
+  const healthy = new Set(serving.map(({ memberId }) => memberId)).size
+  const count = (values: readonly string[], read: (report: Report) => string) =>
+    Object.fromEntries(
+      values.map((value) => [value, reports.filter((one) => read(one) === value).length]),
+    )
+  return {
+    voters,
+    servingVoters: healthy,
+    faultTolerance: Math.max(0, faultToleranceOf({ voters, healthy })),
+    roles: count(ROLES, roleOf),
+    versions: count([...new Set(reports.map(releaseOf))].toSorted(), releaseOf),
+  }
+}
+
+export function roleOf(report: Report | undefined): Role {
+  return report?.member?.role ?? 'client'
+}
+
+/** Only the first release with discovery does not name itself. */
+export function releaseOf({ release = '0.5.0' }: Report): string {
+  return release
+}

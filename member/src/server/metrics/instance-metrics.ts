@@ -1,0 +1,48 @@
+// The metrics that an instance with discovery has, with or without a member.
+
+import type { Registry } from '../../../../lib/telemetry/metrics.ts'
+import { type ClusterSummary, type Role, ROLES } from '../discovery/summary.ts'
+
+export interface InstanceStatus {
+  readonly ready: boolean
+  readonly role: Role
+  readonly version: string
+  /** It is undefined in a process that runs no agent. */
+  readonly cluster: ClusterSummary | undefined
+}
+
+export function registerInstanceMetrics(registry: Registry, read: () => InstanceStatus): void {
+  registry.gaugeFrom(
+    { name: 'raftbase_discovery_ready', help: '1 if the instance is ready, and otherwise 0.' },
+    () => Number(read().ready),
+  )
+  registry.gaugeFrom(
+    {
+      name: 'raftbase_discovery_role',
+      help: '1 for the role of this instance: leader, follower, learner or client.',
+      labelNames: ['role'],
+    },
+    () => ROLES.map((role) => ({ labels: [role], value: Number(read().role === role) })),
+  )
+  for (const [name, field, help] of [
+    ['raftbase_discovery_voters', 'voters', 'Voters of the cluster, whether or not they run.'],
+    ['raftbase_discovery_serving_voters', 'servingVoters', 'Voters that answer and serve calls.'],
+    [
+      'raftbase_discovery_fault_tolerance',
+      'faultTolerance',
+      'Voters that may fail at once without stopping the cluster.',
+    ],
+  ] as const) {
+    registry.gaugeFrom({ name, help }, () => read().cluster?.[field] ?? [])
+  }
+  for (const [name, label] of [
+    ['raftbase_discovery_role_instances', 'role'],
+    ['raftbase_discovery_version_instances', 'version'],
+  ] as const) {
+    const help = `Instances of the cluster that answer, by ${label}.`
+    registry.gaugeFrom({ name, help, labelNames: [label] }, () => {
+      const counts = Object.entries(read().cluster?.[`${label}s`] ?? {})
+      return counts.map(([key, value]) => ({ labels: [key], value }))
+    })
+  }
+}
