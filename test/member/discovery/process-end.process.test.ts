@@ -84,6 +84,7 @@ describe.runIf(process.platform === 'linux')('the last copy', () => {
     const script = '"$PROGRAM_NODE" -e "$PROGRAM"; exit'
     const launcher = ['sh', '-c', `exec ${npm.join(' ')} '${script}'`]
     const one = await start('0', { PROGRAM, PROGRAM_NODE: process.execPath }, launcher)
-    await one.prints('RaftbaseWarning: this program was started through npm')
+    await one.prints('SIGTERM')
+    expect(one.count('RaftbaseWarning: this program was started through npm')).toBe(1)
   })
 })

@@ -16,7 +16,7 @@ import type { FromInstance, InstanceData, ToInstance } from './thread.ts'
 /** A member with a hung disk never stops. The time that it stays as a last copy does not count. */
 const CLOSE_MS_MAX = HANDOVER_MS_MAX + 4000
 const RESTART_MS = 2000
-const CLOSE_POLL_MS = 10
+const CLOSE_POLL_MS = 100
 /** After this time, a last copy says why it stays, and lets the program's cleanup go on. */
 const LINGERING_MS = 3000
 const LINGERING =
@@ -36,6 +36,7 @@ export class InstanceThread {
   readonly #listener: ThreadListener
   readonly #removeHooks: () => void
   readonly #closed = Promise.withResolvers<void>()
+  readonly #exited = new AbortController()
   #ending: Promise<void> | undefined
   #worker: Worker | undefined
   #restart: TimerHandle | undefined
@@ -79,7 +80,7 @@ export class InstanceThread {
     this.#restart?.cancel()
     const warn = (message: string): void => this.#listener.message({ type: 'warning', message })
     while (this.#keepsWaiting(warn)) {
-      await pause(systemTimers, CLOSE_POLL_MS)
+      await pause(systemTimers, CLOSE_POLL_MS, this.#exited.signal)
       // The warning has been printed by now, so the program may exit.
       if (this.#isLingering) this.#closed.resolve()
     }
@@ -128,7 +129,7 @@ export class InstanceThread {
 
   #onThreadExit(): void {
     this.#worker = undefined
-    if (this.#phase === 'closed') return
+    if (this.#phase === 'closed') return this.#exited.abort()
     this.#restart = systemTimers.after(RESTART_MS, () => {
       try {
         this.#start()

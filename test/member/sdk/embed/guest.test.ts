@@ -1,8 +1,10 @@
 // The library shares a process with its program: its signals, its exit and its DNS lookups.
 
+import dns from 'node:dns'
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { AddressOrder } from '../../../../member/src/client/address-order.ts'
 import { signalBlocker } from '../../../../member/src/sdk/embed/process/launchers.ts'
 import { sharedLookup } from '../../../../member/src/store/transport/socket.ts'
 
@@ -19,6 +21,18 @@ test("names without an answer leave one of libuv's two lookups to the program", 
   const lookup = sharedLookup((name) => void asked.push(name))
   for (const name of ['a', 'b', 'c']) lookup(name, {}, () => undefined)
   expect(asked).toEqual(['a'])
+})
+
+test("a client's retries share the lookup of a slow name, and do not delay another name", () => {
+  const pending: ((error: Error) => void)[] = []
+  const slow = (_host: string, _options: object, done: () => void) => void pending.push(done)
+  using _ = vi.spyOn(dns, 'lookup').mockImplementation(slow as never)
+  const lookup = new AddressOrder().lookupFor(2379)
+  const answered: string[] = []
+  for (const name of ['a', 'a', 'b']) lookup(name, {}, () => answered.push(name))
+  pending[0]!(new Error('no answer'))
+  lookup('a', {}, () => undefined)
+  expect([answered, pending.length]).toEqual([['a', 'a'], 3])
 })
 
 test.for([

@@ -15,6 +15,7 @@ import { isTransient } from '../../../client/failures.ts'
 
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const
 type StopSignal = (typeof STOP_SIGNALS)[number]
+type Listener = Parameters<NodeJS.EventEmitter['off']>[1]
 
 /** All copies of this module share one `ProcessEnd`, so its public methods must stay compatible. */
 const SHARED = Symbol.for('raftbase.processEnd')
@@ -201,11 +202,10 @@ class ProcessEnd {
 }
 
 /** The listener comes first, so that it still counts a handler that was added with `once`. */
-function setListener(event: string, listener: (...given: never[]) => void, isOn: boolean): void {
+function setListener(event: string, listener: Listener, isOn: boolean): void {
   const emitter: NodeJS.EventEmitter = process
-  const untyped = listener as () => void
-  if (!isOn) emitter.off(event, untyped)
-  else if (!emitter.listeners(event).includes(untyped)) emitter.prependListener(event, untyped)
+  if (!isOn) emitter.off(event, listener)
+  else if (!emitter.listeners(event).includes(listener)) emitter.prependListener(event, listener)
 }
 
 /** Blocks this thread, and returns false if the time is up first. */
