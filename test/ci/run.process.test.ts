@@ -1,12 +1,21 @@
 // .ci/run ends with the name and the error of whatever failed. A copy of it runs here on a small
 // project whose targets fail in every way that ours can.
 
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { runCommand } from '../support/command.ts'
 import { ROOT } from '../support/documents.ts'
+import { DEADLINE_MS } from '../support/eventually.ts'
 
 const FILES = {
   Makefile: `
@@ -21,7 +30,7 @@ tests killed many:
     import { resultReporters } from '${ROOT}/test/support/reporters.ts'
     export default { test: { ...resultReporters(), globals: true, cache: false } }`,
   'a.tests.test.js': `
-    test('passes', () => {})
+    test('passes', () => new Promise((resolve) => setTimeout(resolve, 100)), 0)
     test.skip('is skipped', () => {})
     test('compares', () => expect({ term: 1 }).toEqual({ term: 2 }))
     test('waits', () => new Promise(() => {}), 10)
@@ -41,10 +50,10 @@ tests killed many:
     const recorded = () => readdirSync(folder).map((name) => readFileSync(folder + '/' + name)).join()
     test('fails early', () => { throw new Error('before the end') })
     test('hangs', async () => {
-      await expect.poll(recorded, { timeout: 20_000 }).toContain('hangs')
+      await expect.poll(recorded, { timeout: ${DEADLINE_MS} }).toContain('hangs')
       process.kill(process.ppid, 'SIGKILL')
       process.kill(process.pid, 'SIGKILL')
-    }, 30_000)`,
+    }, ${2 * DEADLINE_MS})`,
   'many.test.js': `for (let n = 1; n <= 60; n++) test('number ' + n, () => { throw new Error('no') })`,
 }
 
@@ -59,7 +68,7 @@ beforeAll(async () => {
   symlinkSync(join(ROOT, 'node_modules'), join(cwd, 'node_modules'))
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(cwd, name), text)
   const argv = ['.ci/run', 'many', 'lint', 'tests', 'killed']
-  const { code, stdout } = await runCommand('bash', argv, { cwd, timeoutMs: 80_000 })
+  const { code, stdout } = await runCommand('bash', argv, { cwd, timeoutMs: 3 * DEADLINE_MS })
   exitCode = code
   summary = stdout.slice(stdout.search(/^install +\d+ s {2}passed$/m))
 })
@@ -69,7 +78,14 @@ test('the run fails', () => {
   expect(exitCode).toBe(1)
 })
 
+test("each file's duration and failures outlast the run", () => {
+  const table = readFileSync(join(directory, 'clone/dist/test-files.tsv'), 'utf8')
+  expect(table).toMatch(/\ttests\ta.tests.test.js\t(?!0\.0)[\d.]+\t4\n/)
+  expect(table).toMatch(/\tmany\tmany.test.js\t[\d.]+\t60\n/)
+})
+
 test.each([
+  ['the slowest files', /^ +\d+ s {2}a.tests.test.js$/m],
   ['an assertion', /FAILED: a.tests.test.js: compares\n.*expected .*(\n {4}.*)*"term": 2/],
   ['a timeout', /FAILED: a.tests.test.js: waits\n.*timed out in 10ms/],
   ['a hook', /FAILED: a.tests.test.js: a suite\n.*the hook broke/],

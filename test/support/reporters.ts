@@ -23,6 +23,9 @@ interface ResultLine {
   /** `ended` is for a file that has run to its end, which does not count as a test. */
   readonly status: 'pending' | 'passed' | 'failed' | 'skipped' | 'ended'
   readonly error?: string
+  readonly file: string
+  /** A file that has ended reports its duration, including its imports and hooks. */
+  readonly durationMs?: number
 }
 
 export function resultReporters(): { readonly reporters: ('default' | Reporter)[] } {
@@ -36,7 +39,14 @@ export function resultReporters(): { readonly reporters: ('default' | Reporter)[
 function resultReporter(path: string): Reporter {
   const append = (line: ResultLine): void => appendFileSync(path, `${JSON.stringify(line)}\n`)
   const record = (entity: Entity, status: ResultLine['status'], errors?: readonly TestError[]) =>
-    append({ id: entity.id, title: titleOf(entity), status, error: textOf(errors ?? []) })
+    append({
+      id: entity.id,
+      title: titleOf(entity),
+      status,
+      error: textOf(errors ?? []),
+      file: titleOf(entity.type === 'module' ? entity : entity.module),
+      ...(entity.type === 'module' && status !== 'pending' && { durationMs: durationOf(entity) }),
+    })
   return {
     onTestModuleQueued: (file) => record(file, 'pending'),
     onTestCaseReady: (test) => record(test, 'pending'),
@@ -51,11 +61,17 @@ function resultReporter(path: string): Reporter {
     onTestRunEnd(_, errors: readonly TestError[]) {
       for (const [index, error] of errors.entries()) {
         const origin = error.VITEST_TEST_PATH
-        const title = `${typeof origin === 'string' ? relative('.', origin) : 'vitest'}: unhandled error`
-        append({ id: `unhandled-${index}`, title, status: 'failed', error: textOf([error]) })
+        const file = typeof origin === 'string' ? relative('.', origin) : 'vitest'
+        const title = `${file}: unhandled error`
+        append({ id: `unhandled-${index}`, title, status: 'failed', error: textOf([error]), file })
       }
     },
   }
+}
+
+function durationOf(file: TestModule): number {
+  const { collectDuration, duration } = file.diagnostic()
+  return Math.round(collectDuration + duration)
 }
 
 function titleOf(entity: Entity): string {
