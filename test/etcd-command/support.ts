@@ -1,7 +1,6 @@
 // Runs programs named etcd, so that tests can give each the same command line: a link to raftbase,
 // and the real etcd if it is installed.
 
-import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +9,7 @@ import { ETCD, RETRIES, SYSTEM } from '../etcd-api/support/etcd-cluster.ts'
 import { ask } from '../etcd-api/support/http-client.ts'
 import { eventually } from '../support/eventually.ts'
 import { freePorts } from '../support/process-cluster.ts'
+import { TestProcess } from '../support/test-process.ts'
 
 export const LAUNCHER = join(import.meta.dirname, '../../member/raftbase.js')
 export const TEST_MS = 120_000
@@ -25,46 +25,14 @@ export function onProgram(define: (kind: Kind) => void): void {
   })
 }
 
-export class Process {
-  stdout = ''
-  stderr = ''
-  /** Resolves with the exit code, or with the signal that ended the process. */
-  readonly ended: Promise<number | string>
-  readonly #child: ChildProcess
-  #hasEnded = false
-
-  constructor(command: readonly string[], options: { cwd: string; env: Environment }) {
-    this.#child = spawn(command[0]!, command.slice(1), options)
-    this.#child.stdout!.on('data', (chunk: Buffer) => (this.stdout += chunk.toString()))
-    this.#child.stderr!.on('data', (chunk: Buffer) => (this.stderr += chunk.toString()))
-    this.ended = new Promise((resolve, reject) => {
-      this.#child.once('error', reject)
-      this.#child.once('close', (code, signal) => {
-        this.#hasEnded = true
-        resolve(code ?? signal!)
-      })
-    })
-  }
-
+export class Process extends TestProcess {
   /** The parsed log lines. Throws if a line is not JSON. */
   get lines(): readonly LogLine[] {
     return parseLines(this.stderr)
   }
 
   async prints(text: string): Promise<void> {
-    const output = (): string => this.stdout + this.stderr
-    const options = { timeoutMs: WAIT_MS, everyMs: 20, explain: output }
-    const hasPrinted = (): true | undefined => {
-      if (output().includes(text)) return true
-      if (this.#hasEnded) throw new Error(`it has ended without "${text}":\n${output()}`)
-      return undefined
-    }
-    await eventually(`"${text}" in the log`, hasPrinted, options)
-  }
-
-  stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | string> {
-    this.#child.kill(signal)
-    return this.ended
+    await this.until(`"${text}" in the log`, () => this.output.includes(text))
   }
 }
 
@@ -90,7 +58,7 @@ export class Machine {
   }
 
   run(command: readonly string[], env: Environment = {}): Process {
-    const started = new Process(command, { cwd: this.directory, env })
+    const started = new Process(command[0]!, command.slice(1), { cwd: this.directory, env })
     this.#processes.push(started)
     return started
   }

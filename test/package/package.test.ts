@@ -19,6 +19,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { ENTRIES, fileOf } from '../../member/package/entries.ts'
 import { VERSION } from '../../member/src/version.ts'
 import { eventually } from '../support/eventually.ts'
+import { freePortOffset } from '../support/free-ports.ts'
 import { STANDALONE_ENTRIES } from './project.ts'
 import { TARBALL } from './tarball.ts'
 
@@ -159,7 +160,7 @@ describe('the npm package', () => {
   })
 
   test('starts three members that serve requests', async () => {
-    const offset = 1000 + Math.floor(Math.random() * 20_000)
+    const offset = await freePortOffset()
     const dev = spawn('npx', ['raftbase', 'dev', `--port-offset=${offset}`], {
       cwd: folder,
       detached: true,

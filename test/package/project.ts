@@ -1,7 +1,7 @@
 // A user's project for the tests of one file: a folder with the tarball installed and the programs
 // of programs/ copied in.
 
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,6 +9,7 @@ import { delimiter, join } from 'node:path'
 import { afterAll, beforeAll, onTestFinished } from 'vitest'
 import { ENTRIES } from '../../member/package/entries.ts'
 import { freePorts } from '../support/free-ports.ts'
+import { TestProcess } from '../support/test-process.ts'
 import { TARBALL } from './tarball.ts'
 
 const INSTALL_MS = 600_000
@@ -74,23 +75,23 @@ export class Project {
   }
 
   /** The process sees only the given variables, and it ends with the test. */
-  start([command, ...argv]: Argv, variables = {}): { child: ChildProcess; output: string } {
+  start([command, ...argv]: Argv, variables = {}): TestProcess {
     const PATH = [join(this.folder, 'node_modules/.bin'), process.env.PATH].join(delimiter)
     const env = { PATH, HOME: this.folder, NO_COLOR: '1', ...variables }
-    const child = spawn(command, argv, { cwd: this.folder, env, stdio: ['ignore', 'pipe', 'pipe'] })
-    const started = { child, output: '' }
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', (chunk: Buffer) => (started.output += chunk.toString()))
-    }
+    const started = new TestProcess(command, argv, {
+      cwd: this.folder,
+      env,
+      stdio: ['ignore', 'pipe', 'pipe'],
+    })
     onTestFinished(async () => {
-      if (child.kill()) await once(child, 'exit')
+      if (started.child.kill()) await once(started.child, 'exit')
     })
     return started
   }
 
   async run(argv: Argv, variables = {}): Promise<{ status: number | null; output: string }> {
     const started = this.start(argv, variables)
-    await once(started.child, 'close')
+    await started.ended
     return { status: started.child.exitCode, output: started.output }
   }
 }

@@ -1,8 +1,6 @@
 // The commands of `raftbase archive` as real processes, on a directory or a test's own S3 server.
 // Archivers and restored clusters end with the test that started them.
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { globSync } from 'node:fs'
 import { expect, onTestFinished } from 'vitest'
 import type { ArchiveReport, ArchiveSpan } from '../../lib/contracts/archive-report.ts'
@@ -13,6 +11,7 @@ import { DEADLINE_MS, eventually } from './eventually.ts'
 import { pollJson, pollReady } from './poll.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
 import { S3_KEYS } from './s3-server.ts'
+import { TestProcess } from './test-process.ts'
 
 type Strings = Readonly<Record<string, string>>
 
@@ -95,28 +94,29 @@ export class ArchiverProcess {
   /** The combined output of all the processes started so far. */
   output = ''
   readonly #args: readonly string[]
-  #child: ChildProcess
+  #process: TestProcess
 
   constructor(address: string, args: readonly string[]) {
     this.address = address
     this.#args = [BUNDLED_MEMBER, 'archive', ...args, `--status-addr=${address}`]
-    this.#child = this.#spawn()
+    this.#process = this.#spawn()
   }
 
   get pid(): number {
-    return this.#child.pid!
+    return this.#process.child.pid!
   }
 
   /** Resolves with the exit code. */
   async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<number | null> {
-    if (this.#child.kill(signal)) await once(this.#child, 'close')
-    return this.#child.exitCode
+    await this.#process.stop(signal)
+    return this.#process.child.exitCode
   }
 
   async killAndRestart(): Promise<void> {
     await this.kill()
-    if (this.#child.signalCode !== 'SIGKILL') throw new Error(`the archiver died\n${this.output}`)
-    this.#child = this.#spawn()
+    if (this.#process.child.signalCode !== 'SIGKILL')
+      throw new Error(`the archiver died\n${this.output}`)
+    this.#process = this.#spawn()
   }
 
   /** Resolves once the newest window reaches the revision. */
@@ -133,19 +133,17 @@ export class ArchiverProcess {
     let report: ArchiveReport | undefined
     const explain = () => `${JSON.stringify(report)}\n${this.output.slice(-4000)}`
     const probe = async () => {
-      if (this.#child.exitCode !== null) throw new Error(`the archiver has ended\n${explain()}`)
+      if (this.#process.child.exitCode !== null)
+        throw new Error(`the archiver has ended\n${explain()}`)
       report = await pollJson<ArchiveReport>(`http://${this.address}/status`)
       return report !== undefined && isWanted(report) && report
     }
     return eventually(`an archiver that reports ${what}`, probe, { everyMs: 40, explain })
   }
 
-  #spawn(): ChildProcess {
-    const child = spawn(process.execPath, this.#args, { env: CREDENTIALS })
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', (chunk: Buffer) => (this.output += chunk.toString()))
-    }
-    return child
+  #spawn(): TestProcess {
+    const onOutput = (text: string) => (this.output += text)
+    return new TestProcess(process.execPath, this.#args, { env: CREDENTIALS, onOutput })
   }
 }
 

@@ -1,7 +1,7 @@
 // Real member processes on loopback, each with its own ports and directory, which tests start,
 // kill, stop and query. Their output is kept, and shown when a wait fails.
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -12,6 +12,7 @@ import { BUNDLED_MEMBER } from './bundled-member.ts'
 import { DEADLINE_MS, eventually } from './eventually.ts'
 import { freePorts } from './free-ports.ts'
 import { pollJson } from './poll.ts'
+import { TestProcess } from './test-process.ts'
 
 export { freePorts }
 
@@ -174,7 +175,7 @@ export class ProcessCluster {
   start(member: MemberProcess, flags: readonly string[] = this.flags(member)): ChildProcess {
     const node = [process.execPath, ...this.nodeFlags, member.program ?? this.program]
     const [program, ...args] = [...member.launcher, ...node, ...flags]
-    const child = spawn(program!, args, {
+    const { child } = new TestProcess(program!, args, {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       env: {
         ...inherited(),
@@ -182,12 +183,8 @@ export class ProcessCluster {
         ...member.environment,
         TEST_PRELOAD: member.preload?.href,
       },
+      onOutput: (text) => (member.output += text),
     })
-    const keep = (chunk: Buffer): void => {
-      member.output += chunk.toString()
-    }
-    child.stdout!.on('data', keep)
-    child.stderr!.on('data', keep)
     child.on('exit', (code, signal) => {
       const at = new Date().toISOString()
       member.output += `[${at} exit code=${code} signal=${signal}]\n`

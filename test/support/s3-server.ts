@@ -1,14 +1,13 @@
 // A real S3 server for tests: versitygw, as `make s3-server` builds it. It checks signatures and honours If-None-Match, and
 // keeps each bucket in a folder.
 
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { eventually } from './eventually.ts'
 import { freePorts } from './process-cluster.ts'
+import { TestProcess } from './test-process.ts'
 import { findProgram, unavailable } from './tools.ts'
 
 const BUILT = join(import.meta.dirname, '../../node_modules/.cache/raftbase-s3/versitygw')
@@ -77,26 +76,15 @@ export async function startS3Server({ tls, sizeBytes }: S3ServerOptions = {}): P
     at('data'),
   ]
   const keys = { ROOT_ACCESS_KEY: S3_KEYS.accessKeyId, ROOT_SECRET_KEY: S3_KEYS.secretAccessKey }
-  let child: ChildProcess
-  let ended: Promise<unknown>
-  const kill = async (): Promise<void> => {
-    child.kill('SIGKILL')
-    await ended
-  }
+  let server: TestProcess
   const stop = async (): Promise<void> => {
-    await kill()
+    await server.stop('SIGKILL')
     rmSync(folder, { recursive: true, force: true })
   }
   const start = async (): Promise<void> => {
-    child = spawn(program, args, { env: { PATH: process.env['PATH'], ...keys } })
-    ended = once(child, 'close')
-    let output = ''
-    for (const stream of [child.stdout!, child.stderr!]) {
-      stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
-    }
+    server = new TestProcess(program, args, { env: { PATH: process.env['PATH'], ...keys } })
     try {
-      const patience = { timeoutMs: 25_000, everyMs: 20, explain: () => output }
-      await eventually('an S3 server that listens', () => listens(port), patience)
+      await server.until('an S3 server that listens', () => listens(port))
     } catch (error) {
       await stop()
       throw error
@@ -106,13 +94,13 @@ export async function startS3Server({ tls, sizeBytes }: S3ServerOptions = {}): P
   return {
     endpoint: `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${port}`,
     get pid() {
-      return child.pid!
+      return server.child.pid!
     },
     get bucketPath() {
-      return `/proc/${child.pid}/root${at('data', S3_BUCKET)}`
+      return `/proc/${server.child.pid}/root${at('data', S3_BUCKET)}`
     },
     async whileDown(during) {
-      await kill()
+      await server.stop('SIGKILL')
       await during()
       await start()
     },

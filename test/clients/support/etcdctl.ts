@@ -1,21 +1,16 @@
 // Runs etcdctl as a user at a terminal would, and captures its output and exit code. Values that
 // differ between clusters become placeholders, so that two clusters can be compared.
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { eventually } from '../../support/eventually.ts'
+import { DEADLINE_MS } from '../../support/eventually.ts'
 import { QUICK_GO } from '../../support/quick-go.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { findProgram } from '../../support/tools.ts'
 
 export const ETCDCTL = findProgram('etcdctl')
 
-const RUN_MS_MAX = 30_000
-
 /** An etcdctl process that runs until it finishes or is stopped. */
 export class Session {
-  readonly #child: ChildProcess
-  readonly #ended: Promise<number | null>
-  #out = ''
-  #complaints = ''
+  readonly #process: TestProcess
 
   constructor(endpoint: string, args: readonly string[]) {
     const env = {
@@ -26,32 +21,20 @@ export class Session {
       ETCDCTL_DIAL_TIMEOUT: '20s',
       ETCDCTL_COMMAND_TIMEOUT: '20s',
     }
-    this.#child = spawn(ETCDCTL!, args, { env, timeout: RUN_MS_MAX })
-    this.#child.stdout!.on('data', (chunk: Buffer) => (this.#out += chunk.toString()))
-    this.#child.stderr!.on('data', (chunk: Buffer) => (this.#complaints += chunk.toString()))
-    // The process may exit before it has read all its input.
-    this.#child.stdin!.on('error', () => undefined)
-    this.#ended = new Promise((resolve, reject) => {
-      this.#child.once('error', reject)
-      this.#child.once('close', resolve)
-    })
+    this.#process = new TestProcess(ETCDCTL!, args, { env, timeout: DEADLINE_MS })
   }
 
   /** Resolves once the process has printed `text`. */
   async prints(text: string): Promise<void> {
-    await eventually(
-      `"${text}" from etcdctl`,
-      () => (this.#out.includes(text) ? true : undefined),
-      { timeoutMs: RUN_MS_MAX, explain: () => this.#out + this.#complaints },
-    )
+    await this.#process.until(`"${text}" from etcdctl`, () => this.#process.stdout.includes(text))
   }
 
   say(text: string): void {
-    this.#child.stdin!.write(text)
+    this.#process.child.stdin!.write(text)
   }
 
   stop(signal: NodeJS.Signals = 'SIGINT'): void {
-    this.#child.kill(signal)
+    this.#process.child.kill(signal)
   }
 
   /** Resolves with the output and exit code once the process has exited. */
@@ -60,9 +43,10 @@ export class Session {
     readonly complaints: string
     code: number | null
   }> {
-    this.#child.stdin!.end()
-    const code = await this.#ended
-    return { out: this.#out, complaints: this.#complaints, code }
+    this.#process.child.stdin!.end()
+    await this.#process.ended
+    const { stdout, stderr, child } = this.#process
+    return { out: stdout, complaints: stderr, code: child.exitCode }
   }
 }
 

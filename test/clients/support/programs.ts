@@ -1,6 +1,6 @@
 // Runs clients that are programs of their own.
 
-import { spawn } from 'node:child_process'
+import { TestProcess } from '../../support/test-process.ts'
 
 interface Result {
   readonly code: number | null
@@ -9,19 +9,13 @@ interface Result {
   readonly complaints: string
 }
 
-export function run(
+export async function run(
   file: string,
   argv: readonly string[],
   variables: Readonly<Record<string, string>> = {},
 ): Promise<Result> {
   const env = { ...process.env, ...variables, PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION: 'python' }
-  const child = spawn(file, argv, { env, stdio: ['ignore', 'pipe', 'pipe'] })
-  let said = ''
-  let complaints = ''
-  child.stdout.on('data', (chunk: Buffer) => (said += chunk.toString()))
-  child.stderr.on('data', (chunk: Buffer) => (complaints += chunk.toString()))
-  return new Promise((resolve, reject) => {
-    child.once('error', reject)
-    child.once('close', (code) => resolve({ code, said, complaints }))
-  })
+  const client = new TestProcess(file, argv, { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  await client.ended
+  return { code: client.child.exitCode, said: client.stdout, complaints: client.stderr }
 }

@@ -4,13 +4,13 @@
 import { spawn } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type RequestListener } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { COMMAND_TABLE } from '../../../member/src/tools/cli/commands.ts'
 import { commandHelp } from '../../../member/src/tools/cli/help.ts'
 import { memberHelp } from '../../../member/src/tools/cli/overview.ts'
 import { VERSION } from '../../../member/src/version.ts'
+import { freePorts } from '../../support/free-ports.ts'
 import { command, LAUNCHER, REPOSITORY, raftbase, run } from './support.ts'
 
 function expectGolden(name: string, text: string): void {
@@ -177,8 +177,9 @@ async function serve(routes: Record<string, unknown>): Promise<{ url: string; cl
     response.end(JSON.stringify(body ?? {}))
   }
   const server = createServer(listener)
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
+  // Tests also use the address after the close, when port 0 could give it to another server.
+  const [port] = await freePorts(1)
+  await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))
   return { url: `http://127.0.0.1:${port}`, close: () => server.close() }
 }
 

@@ -3,7 +3,6 @@
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -22,6 +21,7 @@ import { parseLogLine, renderLogLine } from '../../../member/src/tools/cli/outpu
 import { renderTable } from '../../../member/src/tools/cli/output/table.ts'
 import { loadMemberConfig } from '../../../member/src/config/config.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
+import { freePorts } from '../../support/free-ports.ts'
 
 let directory = ''
 beforeEach(() => {
@@ -82,14 +82,7 @@ describe('the plan', () => {
 
 /** Returns the plan with ports that were free a moment ago. */
 async function freePlan(count: number): Promise<readonly PlannedMember[]> {
-  const servers = Array.from({ length: 3 * count }, () => createServer())
-  const ports = await Promise.all(
-    servers.map(async (server) => {
-      await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-      return (server.address() as AddressInfo).port
-    }),
-  )
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
+  const ports = await freePorts(3 * count)
   return plan(count).map((member) => ({
     ...member,
     ports: member.ports.map(({ use }) => ({ use, port: ports.pop()! })),

@@ -1,7 +1,6 @@
 // Tests `raftbase dev` with real members: what it prints, what it leaves behind, and that no
 // process outlives it.
 
-import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { get } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -9,7 +8,10 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import { BUNDLED_LIBRARY } from '../../support/bundled-member.ts'
-import { eventually } from '../../support/eventually.ts'
+import { runCommand } from '../../support/command.ts'
+import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
+import { freePortOffset } from '../../support/free-ports.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { UserAdmin } from '../../support/user-admin.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../member/raftbase.js')
@@ -31,17 +33,11 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
 })
 
-class Dev {
-  readonly child: ChildProcess
-  readonly ended: Promise<number | null>
+class Dev extends TestProcess {
   readonly portOffset: number
   readonly #members: number
-  stdout = ''
-  stderr = ''
 
   constructor(members: number, portOffset: number, flags: readonly string[] = []) {
-    this.portOffset = portOffset
-    this.#members = members
     const argv = [
       'dev',
       `--members=${members}`,
@@ -49,10 +45,9 @@ class Dev {
       `--port-offset=${portOffset}`,
       ...flags,
     ]
-    this.child = spawn(process.execPath, [LAUNCHER, ...argv], { stdio: ['ignore', 'pipe', 'pipe'] })
-    this.child.stdout!.on('data', (chunk: Buffer) => (this.stdout += chunk.toString()))
-    this.child.stderr!.on('data', (chunk: Buffer) => (this.stderr += chunk.toString()))
-    this.ended = new Promise((resolve) => this.child.once('close', resolve))
+    super(process.execPath, [LAUNCHER, ...argv], { stdio: ['ignore', 'pipe', 'pipe'] })
+    this.portOffset = portOffset
+    this.#members = members
     devs.push(this)
   }
 
@@ -67,8 +62,7 @@ class Dev {
   }
 
   table(number: number): Promise<Record<string, string>> {
-    const explain = () => `${this.stdout}\n${this.stderr}`
-    return eventually(`table ${number}`, () => this.tables[number - 1], { explain })
+    return this.until(`table ${number}`, () => this.tables[number - 1])
   }
 
   leader(number: number): string {
@@ -99,34 +93,21 @@ class Dev {
   }
 }
 
-/** Starts `raftbase dev` on free ports. If it reports a taken port, another offset is tried. */
 async function startDev(members: number, flags: readonly string[] = []): Promise<Dev> {
-  for (let attempt = 1; ; attempt++) {
-    // The ports stay below the range of ephemeral ports.
-    const dev = new Dev(members, 1000 + Math.floor(Math.random() * 20_000), flags)
-    const isUp = await Promise.race([dev.table(1).then(() => true), dev.ended.then(() => false)])
-    if (isUp) return dev
-    if (attempt === 5 || !dev.stderr.includes('taken')) throw new Error(dev.stderr)
-  }
+  const dev = new Dev(members, await freePortOffset(), flags)
+  await dev.table(1)
+  return dev
 }
 
-async function run(...argv: string[]) {
-  const child = spawn(process.execPath, [LAUNCHER, ...argv], { stdio: ['ignore', 'pipe', 'pipe'] })
-  let [stdout, stderr] = ['', '']
-  child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString()))
-  child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
-  const code = await new Promise<number | null>((resolve) => child.once('close', resolve))
-  return { code, stdout, stderr }
+function run(...argv: string[]) {
+  return runCommand(process.execPath, [LAUNCHER, ...argv], { timeoutMs: DEADLINE_MS })
 }
 
 /** Kills the child process whose command line has this member's name. */
 async function killMember(dev: Dev, name: string): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<string>()
-  const search = spawn('pgrep', ['-P', String(dev.child.pid), '-f', `name=${name} `])
-  let output = ''
-  search.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
-  search.once('close', () => resolve(output.trim()))
-  const pid = Number(await promise)
+  const search = new TestProcess('pgrep', ['-P', String(dev.child.pid), '-f', `name=${name} `])
+  await search.ended
+  const pid = Number(search.stdout)
   expect(pid).toBeGreaterThan(1)
   process.kill(pid, 'SIGKILL')
   await eventually(`${name} noticed`, () =>

@@ -2,11 +2,11 @@
 
 import { execFile } from 'node:child_process'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { onTestFinished, vi } from 'vitest'
 import { main } from '../../../member/src/main.ts'
 import { BUNDLED_MEMBER } from '../../support/bundled-member.ts'
+import { freePorts } from '../../support/free-ports.ts'
 
 export const REPOSITORY = join(import.meta.dirname, '../../..')
 export const LAUNCHER = join(REPOSITORY, 'member/raftbase.js')
@@ -100,8 +100,9 @@ export async function fakeMember(
     response.statusCode = given.status ?? 200
     response.end(JSON.stringify(given.json))
   }
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as AddressInfo
+  // Tests also use the address after the close, when port 0 could give it to another server.
+  const [port] = await freePorts(1)
+  await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))
   const close = async (): Promise<void> => {
     server.closeAllConnections()
     await new Promise<void>((resolve) => server.close(() => resolve()))

@@ -1,7 +1,6 @@
 // Support for migration tests: single servers of both kinds, the command as a process, and the
 // assertions for a finished switch.
 
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, onTestFinished } from 'vitest'
 import {
@@ -13,8 +12,8 @@ import type { KeyValue } from '../../../member/src/wire/mvcc.gen.ts'
 import { bytes, EtcdClient, refusalOf, text } from '../../etcd-api/support/etcd-client.ts'
 import { ETCD, EtcdCluster } from '../../etcd-api/support/etcd-cluster.ts'
 import { put, remove, ZERO } from '../../etcd-api/support/operations.ts'
-import { eventually } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { LAUNCHER } from '../cli/support.ts'
 
 export type Kind = 'raftbase' | 'etcd'
@@ -118,21 +117,19 @@ export function startMigrate(
   ...flags: string[]
 ) {
   const argv = [LAUNCHER, 'migrate', '--from', source.url, '--to', target.url, ...flags]
-  const child = spawn(process.execPath, argv, { env: {} })
-  const printed = { stdout: '', stderr: '' }
-  child.stdout.on('data', (chunk: Buffer) => (printed.stdout += chunk.toString()))
-  child.stderr.on('data', (chunk: Buffer) => (printed.stderr += chunk.toString()))
-  const ended = once(child, 'close').then(() => ({ code: child.exitCode, ...printed }))
+  const migrate = new TestProcess(process.execPath, argv, { env: {} })
+  const { child } = migrate
+  const ended = migrate.ended.then(() => ({
+    code: child.exitCode,
+    stdout: migrate.stdout,
+    stderr: migrate.stderr,
+  }))
   const kill = (signal: NodeJS.Signals = 'SIGKILL') => {
     child.kill(signal)
     return ended
   }
   onTestFinished(async () => void (await kill()))
-  const says = (line: string) =>
-    eventually(`"${line}"`, () => printed.stderr.includes(line) || undefined, {
-      ...PATIENTLY,
-      explain: () => printed.stderr,
-    })
+  const says = (line: string) => migrate.until(`"${line}"`, () => migrate.stderr.includes(line))
   return { ended, kill, says }
 }
 

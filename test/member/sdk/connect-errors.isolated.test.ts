@@ -12,6 +12,7 @@ import { INADEQUATE_SECURITY } from '../../../member/src/net/tls/http2-refusal.t
 import { readTls } from '../../../member/src/client/credentials.ts'
 import { connect, type ClientTls, type ConnectOptions } from '../../../member/src/sdk/index.ts'
 import { testCa, leaf } from '../../support/certificates.ts'
+import { freePorts } from '../../support/free-ports.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
 const [ca, other] = [testCa(), testCa('other')]
@@ -106,9 +107,7 @@ test('a port that is not the client URL is recognized', async () => {
 })
 
 test('a closed port, and https to a plain port, are explained without library jargon', async () => {
-  const gone = createServer()
-  const left = await listening(gone)
-  await new Promise((resolve) => void gone.close(resolve))
+  const left = `127.0.0.1:${(await freePorts(1))[0]}`
   expect(await errorMessageOf({ endpoints: left })).toBe(
     `http://${left} cannot be used: connection refused`,
   )

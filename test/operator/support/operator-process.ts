@@ -2,18 +2,16 @@
 // observed through its log and health port, and is stopped by signals. It must not outlive its
 // test.
 
-import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { eventually } from '../../support/eventually.ts'
 import { COMPILE_CACHE } from '../../support/quick-node.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { bundledOperator } from './bundled-operator.ts'
 
 const NODE = process.execPath
 const BUNDLED = [await bundledOperator()]
 const CACHED = { NODE_COMPILE_CACHE: COMPILE_CACHE }
-const START_MS = 60_000
 
 export interface LogLine {
   readonly level: string
@@ -25,7 +23,7 @@ export class OperatorProcess {
   readonly name: string
   readonly log: LogLine[] = []
   readonly exited: Promise<number | string>
-  readonly #child: ChildProcess
+  readonly #process: TestProcess
   #exit: number | string | undefined
   #rest = ''
 
@@ -40,22 +38,16 @@ export class OperatorProcess {
     const { name, kubeconfig, args = [], program = BUNDLED, environment = {} } = options
     this.name = name
     const own = ['-kubeconfig', kubeconfig, '-metrics-addr', '127.0.0.1:0', '-identity', name]
-    this.#child = spawn(NODE, [...program, ...own, ...args], {
+    this.#process = new TestProcess(NODE, [...program, ...own, ...args], {
       stdio: ['ignore', 'inherit', 'pipe'],
       env: { PATH: process.env['PATH'], HOME: process.env['HOME'], ...CACHED, ...environment },
+      onOutput: (text) => this.#read(text),
     })
-    this.#child.stderr?.on('data', (chunk: Buffer) => this.#read(chunk))
-    this.exited = new Promise((resolve) => {
-      // At 'exit', the last log lines may still be in the pipe, so wait for 'close'.
-      this.#child.once('close', (code, signal) => {
-        this.#exit = code ?? signal ?? 'unknown'
-        resolve(this.#exit)
-      })
-    })
+    this.exited = this.#process.ended.then((exit) => (this.#exit = exit))
   }
 
   get pid(): number | undefined {
-    return this.#child.pid
+    return this.#process.child.pid
   }
 
   /** The exit code or signal, or undefined while the process runs. */
@@ -77,9 +69,7 @@ export class OperatorProcess {
   }
 
   async hasStarted(): Promise<void> {
-    await eventually(`${this.name} has started`, () => this.find('caches synced') !== undefined, {
-      timeoutMs: START_MS,
-    })
+    await this.#process.until(`${this.name} has started`, () => this.find('caches synced'))
   }
 
   /** Fetches a path from the health port. */
@@ -102,16 +92,15 @@ export class OperatorProcess {
   }
 
   signal(signal: 'SIGTERM' | 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): void {
-    this.#child.kill(signal)
+    this.#process.child.kill(signal)
   }
 
   async end(): Promise<void> {
-    if (this.#exit === undefined) this.signal('SIGKILL')
-    await this.exited
+    await this.#process.stop('SIGKILL')
   }
 
-  #read(chunk: Buffer): void {
-    const lines = (this.#rest + chunk.toString()).split('\n')
+  #read(text: string): void {
+    const lines = (this.#rest + text).split('\n')
     this.#rest = lines.pop() ?? ''
     for (const line of lines) {
       if (line.startsWith('{')) this.log.push(JSON.parse(line) as LogLine)

@@ -1,14 +1,12 @@
 // Installs the bundled plugin in a directory on PATH, and calls it through kubectl as users do.
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { buildPlugin } from '../../../operator/plugin/build.ts'
 import { type CommandResult, runCommand } from '../../support/command.ts'
-import { eventually } from '../../support/eventually.ts'
 import { QUICK_GO } from '../../support/quick-go.ts'
+import { TestProcess } from '../../support/test-process.ts'
 
 const TIMEOUT_MS = 180_000
 
@@ -65,43 +63,22 @@ export class Plugin {
   }
 }
 
-export class Running {
-  stdout = ''
-  stderr = ''
-  /** Resolves with the exit code, or null after a signal. */
-  readonly ended: Promise<number | null>
-  readonly #child: ChildProcess
-  #hasEnded = false
-
+export class Running extends TestProcess {
   constructor(program: string, args: readonly string[], env: Readonly<Record<string, string>>) {
-    this.#child = spawn(program, args, { env: { ...process.env, ...env } })
-    this.#child.stdout!.setEncoding('utf8').on('data', (text: string) => (this.stdout += text))
-    this.#child.stderr!.setEncoding('utf8').on('data', (text: string) => (this.stderr += text))
-    this.ended = once(this.#child, 'close').then(([code]) => {
-      this.#hasEnded = true
-      return code as number | null
-    })
+    super(program, args, { env: { ...process.env, ...env } })
   }
 
   type(text: string): void {
-    this.#child.stdin!.write(text)
+    this.child.stdin!.write(text)
   }
 
   prints(pattern: RegExp): Promise<RegExpExecArray> {
-    const probe = () => {
-      const found = pattern.exec(this.stdout) ?? undefined
-      if (found !== undefined || !this.#hasEnded) return found
-      throw new Error(`it has ended without printing ${pattern}\n${this.stdout}${this.stderr}`)
-    }
-    return eventually(`it prints ${pattern}`, probe, {
-      timeoutMs: TIMEOUT_MS / 2,
-      explain: () => this.stdout + this.stderr,
-    })
+    const probe = () => pattern.exec(this.stdout) ?? undefined
+    return this.until(`it prints ${pattern}`, probe, TIMEOUT_MS / 2)
   }
 
   async kill(): Promise<void> {
-    this.#child.kill('SIGKILL')
-    await this.ended
+    await this.stop('SIGKILL')
   }
 }
 
