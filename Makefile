@@ -116,7 +116,7 @@ test: $(INSTALLED) $(OTHER_NODE) ## unit tests, fixed simulator seeds and a real
 
 .PHONY: test-integration
 test-integration: $(INSTALLED) $(OTHER_NODE) ## real processes: etcd's API, faults, commands, the operator, the chart
-	@vitest run $(TITLE_FILTER) --project integration $(TESTS)
+	@vitest run $(TITLE_FILTER) --project integration --project alone $(TESTS)
 
 # .ci/run puts that version into this directory. Without it, the kube-apiserver on the PATH must be that version.
 .PHONY: test-oldest-kubernetes

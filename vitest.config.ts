@@ -1,5 +1,5 @@
 // The tests that every commit must pass and that need no container engine. `make test` runs the
-// projects unit, isolated and smoke; integration and package have a make target each.
+// projects unit, isolated and smoke, and `make test-integration` runs integration and then alone.
 
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
@@ -7,6 +7,7 @@ import { QUICK_FLAGS } from './test/support/quick-node.ts'
 import { resultReporters } from './test/support/reporters.ts'
 import {
   ALL,
+  ALONE,
   E2E,
   GLOBAL_SETUP,
   INTEGRATION,
@@ -51,7 +52,8 @@ export default defineConfig({
       }),
       project('isolated', { include: ISOLATED, setupFiles }),
       project('smoke', { include: SMOKE }),
-      project('integration', { include: INTEGRATION, exclude: NIGHTLY }),
+      project('integration', { include: INTEGRATION, exclude: [...ALONE, ...NIGHTLY] }),
+      project('alone', { include: ALONE, maxWorkers: 1, sequence: { groupOrder: 1 } }),
       project('package', { include: PACKAGE, exclude: NIGHTLY }),
     ],
   },

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { parse } from 'yaml'
+import { DEADLINE_MS } from '../support/eventually.ts'
 import { CHART } from '../support/helm.ts'
 import { hasPrograms } from '../support/tools.ts'
 
@@ -61,7 +62,7 @@ describe.runIf(hasPrograms('the alerts on backups', 'promtool'))('after half an 
     const ran = spawnSync('promtool', ['test', 'rules', 'test.json'], {
       cwd: directory,
       encoding: 'utf8',
-      timeout: 25_000,
+      timeout: DEADLINE_MS,
     })
     expect({ code: ran.status, said: ran.stdout + ran.stderr }).toEqual({
       code: 0,

@@ -7,6 +7,7 @@ import { ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.t
 import type { CommandResult } from '../support/command.ts'
 import { waitFor } from '../e2e/support/wait.ts'
 import { type Applied, NamespaceObjects } from '../operator/support/namespace-objects.ts'
+import { DEADLINE_MS } from '../support/eventually.ts'
 import { CHART, helm, type HelmResult, SERVER_VALIDATES } from '../support/helm.ts'
 import { hasPrograms } from '../support/tools.ts'
 
@@ -31,7 +32,7 @@ beforeAll(async () => {
   // In a real cluster, the namespace controller has all permissions.
   const role = ['create', 'clusterrolebinding', 'collector', '--clusterrole=cluster-admin']
   await server.mustKubectl([...role, '--serviceaccount=kube-system:namespace-controller'])
-  await waitFor({ what: 'the policies to be in force', timeoutMs: 30_000 }, async () => {
+  await waitFor({ what: 'the policies to be in force', timeoutMs: DEADLINE_MS }, async () => {
     await create(SERVED, cluster('probe', { deletionProtection: true }))
     const { code } = await run('delete', 'raftcluster', 'probe', '-n', SERVED)
     return code === 0 ? { notYet: 'deleted' } : true
@@ -86,7 +87,7 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
     }
     const change = (spec: object) => patch('raftcluster', 'adding', { spec }, '--as=tenant')
     const isAllowed = (spec: object) =>
-      waitFor({ what: 'the permission', timeoutMs: 30_000 }, async () =>
+      waitFor({ what: 'the permission', timeoutMs: DEADLINE_MS }, async () =>
         expectAllowed(await change(spec)),
       )
     await create(SERVED, cluster('adding', {}))
@@ -134,7 +135,7 @@ describe.runIf(CAN_RUN)('the admission policies', () => {
     const scale = (replicas: number, ...flags: string[]) =>
       run('scale', 'raftcluster', 'scaled', '-n', SERVED, `--replicas=${replicas}`, ...flags)
     const asAutoscaler = `--as=system:serviceaccount:${account}`
-    await waitFor({ what: 'the permission', timeoutMs: 30_000 }, async () => {
+    await waitFor({ what: 'the permission', timeoutMs: DEADLINE_MS }, async () => {
       const { code } = await scale(3, asAutoscaler)
       return code === 0 || { notYet: code }
     })

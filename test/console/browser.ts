@@ -4,11 +4,12 @@
 import { join } from 'node:path'
 import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core'
 import { expect, onTestFinished, vi } from 'vitest'
+import { DEADLINE_MS } from '../support/eventually.ts'
 import { findProgram, unavailable } from '../support/tools.ts'
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome']
 /** The timeout of every wait. */
-export const WAIT_MS_MAX = 30_000
+export const WAIT_MS_MAX = DEADLINE_MS
 
 export const CHROMIUM =
   process.env['RAFTBASE_CHROMIUM'] ?? NAMES.map(findProgram).find((path) => path !== undefined)

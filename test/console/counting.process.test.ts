@@ -28,7 +28,7 @@ test('every call of a turn is counted once', async () => {
   const cluster = await ProcessCluster.create(1)
   onTestFinished(() => cluster.destroy())
   cluster.startAll()
-  const { api, clientPort } = await cluster.agreedLeader({ timeoutMs: 30_000 })
+  const { api, clientPort } = await cluster.agreedLeader()
   await using client = connect({ endpoints: [`http://127.0.0.1:${clientPort}`] })
   const read = async (path: string) => (await fetch(`${api}${path}`)).text()
   const counts = { reads: 0, writes: 0 }

@@ -13,7 +13,6 @@ import { connect, type ConnectedCluster } from '../../member/src/sdk/index.ts'
 import { type Login, ROOT_LOGIN, UserAdmin } from '../support/user-admin.ts'
 import { onLoneServer } from './support/lone-servers.ts'
 
-const PATIENCE = { timeout: 30_000 }
 const SUM = {
   name: 'sum',
   version: 1,
@@ -149,7 +148,7 @@ describe.each(['simple', 'jwt'])('with %s tokens', (kind) => {
           }
         })()
         await cluster.kv.put('shop/door', 'open')
-        await expect.poll(() => seen, PATIENCE).toEqual(['put'])
+        await expect.poll(() => seen).toEqual(['put'])
         await admin.setPassword(shop)
         await server.restart()
         await connected(ROOT_LOGIN).kv.delete('shop/door')

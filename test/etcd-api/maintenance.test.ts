@@ -11,7 +11,7 @@ import {
 } from '../../member/src/wire/maintenance.gen.ts'
 import { ETCDCTL } from '../clients/support/etcdctl.ts'
 import { runCommand } from '../support/command.ts'
-import { eventually } from '../support/eventually.ts'
+import { DEADLINE_MS, eventually } from '../support/eventually.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 import { hasPrograms } from '../support/tools.ts'
 import { EtcdClient, refusalOf } from './support/etcd-client.ts'
@@ -25,7 +25,7 @@ function isWhole(blobs: readonly Uint8Array[]): boolean {
 }
 
 async function mustRun(program: string, args: readonly string[]): Promise<void> {
-  expect(await runCommand(program, args, { timeoutMs: 30_000 })).toMatchObject({ code: 0 })
+  expect(await runCommand(program, args, { timeoutMs: DEADLINE_MS })).toMatchObject({ code: 0 })
 }
 
 onServer((served) => {

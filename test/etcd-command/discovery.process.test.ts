@@ -11,7 +11,6 @@ import {
   type Environment,
   freeUrls,
   Machine,
-  TEST_MS,
   type Urls,
   urlFlags,
 } from './support.ts'
@@ -20,9 +19,7 @@ const READY = 'ready to serve client requests'
 const SERVICE = '_etcd-server-x._tcp.example.test'
 const FLAGS = ['--discovery-srv=example.test.', '--discovery-srv-name=x']
 
-test('initial members wait until their records agree, and need none once they have data', {
-  timeout: TEST_MS,
-}, async () => {
+test('initial members wait until their records agree, and need none once they have data', async () => {
   const machine = new Machine('raftbase')
   const start = (name: string, urls: Urls, env: Environment, ...more: readonly string[]) =>
     machine.start([`--name=${name}`, ...FLAGS, ...urlFlags(urls), ...more], env)
@@ -57,9 +54,7 @@ test('initial members wait until their records agree, and need none once they ha
   expect(members.map(({ name }) => String(name)).toSorted()).toEqual(['a', 'b', 'c'])
 })
 
-test('a majority does not bootstrap while a listed member is silent, because that one may have started alone [nightly]', {
-  timeout: TEST_MS,
-}, async () => {
+test('a majority does not bootstrap while a listed member is silent, because that one may have started alone [nightly]', async () => {
   const machine = new Machine('raftbase')
   const [a, b, silent] = [await freeUrls(), await freeUrls(), await freeUrls()]
   let listed = [a.peer, b.peer, silent.peer]
@@ -74,9 +69,7 @@ test('a majority does not bootstrap while a listed member is silent, because tha
   await Promise.all([first, second].map((member) => member.prints(READY)))
 })
 
-test('a member that was restored alone does not serve beside the others in DNS [nightly]', {
-  timeout: TEST_MS,
-}, async () => {
+test('a member that was restored alone does not serve beside the others in DNS [nightly]', async () => {
   const machine = new Machine('raftbase')
   const [a, b] = [await freeUrls(), await freeUrls()]
   const env = await serveSrv(SERVICE, () => [a.peer, b.peer])

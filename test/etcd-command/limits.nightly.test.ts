@@ -8,7 +8,7 @@ import { connect } from '../../member/src/sdk/connect.ts'
 import { NAME_LENGTH_MAX, REQUEST_BYTES_MAX } from '../../member/src/config/limits.ts'
 import { eventually } from '../support/eventually.ts'
 import { serveSrv } from './dns-server.ts'
-import { call, callUntilDone, freeUrls, Machine, TEST_MS, urlFlags } from './support.ts'
+import { call, callUntilDone, freeUrls, Machine, urlFlags } from './support.ts'
 
 const READY = 'ready to serve client requests'
 const PATIENT = { timeoutMs: 60_000 }
@@ -23,7 +23,6 @@ function clientOf(url: string) {
 
 test.each(['own', 'node'])(
   '32 MiB pass through followers, watches, snapshots and restarts (%s HTTP/2)',
-  { timeout: TEST_MS },
   async (http2) => {
     const machine = new Machine('raftbase')
     const urls = [await freeUrls(), await freeUrls(), await freeUrls()]
@@ -78,9 +77,7 @@ test.each(['own', 'node'])(
   },
 )
 
-test('a long name joins through DNS, and an initial member from DNS stays out after it loses its disk', {
-  timeout: TEST_MS,
-}, async () => {
+test('a long name joins through DNS, and an initial member from DNS stays out after it loses its disk', async () => {
   const machine = new Machine('raftbase')
   const [a, b] = [await freeUrls(), await freeUrls()]
   const listed = [a.peer]
@@ -110,7 +107,6 @@ test.each([
   [4096, 1024],
 ])(
   'a quota of %i bytes accepts writes again after delete, compact and disarm',
-  { timeout: TEST_MS },
   async (quota, size) => {
     const urls = await freeUrls()
     const member = new Machine('raftbase').start([

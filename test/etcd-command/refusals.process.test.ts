@@ -9,7 +9,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { findFlag } from '../../member/src/tools/etcd-command/flags.ts'
 import { ETCD } from '../etcd-api/support/etcd-cluster.ts'
 import { hasPrograms } from '../support/tools.ts'
-import { freeUrls, LAUNCHER, Machine, onProgram, TEST_MS, urlFlags } from './support.ts'
+import { freeUrls, LAUNCHER, Machine, onProgram, urlFlags } from './support.ts'
 
 /**
  * These flags follow those of a valid member named a. CLIENT, PEER and OTHER stand for free URLs.
@@ -159,7 +159,7 @@ function listing(directory: string): readonly string[] {
   return paths.map((path) => `${path} ${statSync(join(directory, path)).mtimeMs}`)
 }
 
-describe('a data directory that etcd wrote', { timeout: TEST_MS }, () => {
+describe('a data directory that etcd wrote', () => {
   test('is refused untouched by both commands, which suggest raftbase migrate', async () => {
     const machine = new Machine('raftbase')
     const directory = await written(machine)

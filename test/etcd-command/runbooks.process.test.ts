@@ -5,12 +5,10 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { fixture } from '../member/backup/etcd/fixtures.ts'
 import { command } from '../member/cli/support.ts'
-import { Machine, TEST_MS } from './support.ts'
+import { Machine } from './support.ts'
 import { raftbase, Unit } from './unit.ts'
 
-test("a restore after the removal of member/ starts under the unit's name", {
-  timeout: TEST_MS,
-}, async () => {
+test("a restore after the removal of member/ starts under the unit's name", async () => {
   const machine = new Machine('raftbase')
   const a = await Unit.on(machine, 'a')
   const first = await a.serve(a.apiFlag, '--wal-dir=a.etcd/wal')
@@ -32,9 +30,7 @@ test("a restore after the removal of member/ starts under the unit's name", {
   expect(await a.get()).toBe('saved')
 })
 
-test('a member that was restored alone starts with a list of several only if forced [nightly]', {
-  timeout: TEST_MS,
-}, async () => {
+test('a member that was restored alone starts with a list of several only if forced [nightly]', async () => {
   const machine = new Machine('raftbase')
   const [a, b] = [await Unit.on(machine, 'a'), await Unit.on(machine, 'b')]
   const [file, directory] = [join(machine.directory, 'db'), join(machine.directory, 'a.etcd')]

@@ -18,7 +18,6 @@ import {
   Machine,
   onProgram,
   parseLines,
-  TEST_MS,
   type Urls,
   urlFlags,
 } from './support.ts'
@@ -226,9 +225,7 @@ onProgram((kind) => {
   })
 })
 
-test('the REST API, metrics over TLS and the console log format are available on request', {
-  timeout: TEST_MS,
-}, async () => {
+test('the REST API, metrics over TLS and the console log format are available on request', async () => {
   const machine = new Machine('raftbase')
   const tls = writeCertificates(machine)
   const [urls, api] = [await freeUrls('https'), new URL((await freeUrls('https')).client)]
@@ -279,9 +276,7 @@ test.each([
   },
 )
 
-test('every place that reports the etcd version reports the configured one', {
-  timeout: TEST_MS,
-}, async () => {
+test('every place that reports the etcd version reports the configured one', async () => {
   const machine = new Machine('raftbase')
   const urls = await freeUrls()
   const asked = { RAFTBASE_ETCD_VERSION: '3.6.8' }

@@ -12,7 +12,6 @@ import { freePorts } from '../support/process-cluster.ts'
 import { TestProcess } from '../support/test-process.ts'
 
 export const LAUNCHER = join(import.meta.dirname, '../../member/raftbase.js')
-export const TEST_MS = 120_000
 const WAIT_MS = 60_000
 
 export type Kind = 'raftbase' | 'etcd'

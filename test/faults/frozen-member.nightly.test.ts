@@ -82,7 +82,6 @@ test.for([
   ['follower', '0.3.0'],
 ] as const)(
   'the clients of a frozen %s of %s wait little longer than others, and no write is applied twice',
-  { timeout: 120_000 },
   async ([role, version], { skip }) => {
     const cluster = (await startCluster(version)) ?? skip()
     const leader = await cluster.agreedLeader()

@@ -110,5 +110,4 @@ test.skipIf(!hasPrograms('locks beside etcdctl', 'etcdctl'))(
       expect([running.max, await keysBelow('semaphore/')]).toEqual([3, 0])
     }
   },
-  120_000,
 )

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import type { Status } from '../../member/src/wire/rest-contract.ts'
 import { runCommand } from '../support/command.ts'
+import { DEADLINE_MS } from '../support/eventually.ts'
 import { PORTS_IN_DATA } from '../support/free-ports.ts'
 import { PlainHttp } from '../support/plain-http.ts'
 import { type MemberProcess, ProcessCluster } from '../support/process-cluster.ts'
@@ -32,7 +33,7 @@ let expected: { readonly solo: Expected; readonly trio: Expected }
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'raftbase-released-'))
   const { code, stderr } = await runCommand('tar', ['-xzf', DATA, '-C', directory], {
-    timeoutMs: 20_000,
+    timeoutMs: DEADLINE_MS,
   })
   expect([code, stderr]).toEqual([0, ''])
   expected = JSON.parse(readFileSync(join(directory, 'expected.json'), 'utf8')) as typeof expected
@@ -42,7 +43,12 @@ afterAll(() => rm(directory, { recursive: true, force: true }))
 
 async function read({ api }: MemberProcess, key: string, query = ''): Promise<string> {
   const path = `/v1/kv/${encodeURIComponent(key)}${query}`
-  const { status, body } = await http.send({ origin: api, method: 'GET', path, timeoutMs: 30_000 })
+  const { status, body } = await http.send({
+    origin: api,
+    method: 'GET',
+    path,
+    timeoutMs: DEADLINE_MS,
+  })
   return status === 200 ? body : `${status}`
 }
 
@@ -93,7 +99,7 @@ async function leads(cluster: ProcessCluster): Promise<void> {
         expect((await fetch(`${api}/readyz`)).status).toBe(200)
       }
     },
-    { timeout: 30_000, interval: 20 },
+    { timeout: DEADLINE_MS, interval: 20 },
   )
 }
 
@@ -137,7 +143,7 @@ test('a snapshot file is restored', async () => {
       `-initial-cluster=solo=${url}`,
       '-initial-cluster-token=again',
     ],
-    { timeoutMs: 30_000 },
+    { timeoutMs: DEADLINE_MS },
   )
   expect([code, stderr]).toEqual([0, ''])
   const cluster = await started(['solo'], { token: 'again', dataDir: () => target })

@@ -15,7 +15,7 @@ import { freePorts, type MemberProcess, ProcessCluster } from '../support/proces
 import { LAUNCHER, raftbase } from '../member/cli/support.ts'
 import { canMount } from '../support/tools.ts'
 
-vi.setConfig({ testTimeout: IS_NIGHTLY ? 600_000 : 120_000 })
+if (IS_NIGHTLY) vi.setConfig({ testTimeout: 600_000 })
 
 /** The number of kills in the middle of a command. */
 const ROUNDS = IS_NIGHTLY ? 20 : 2

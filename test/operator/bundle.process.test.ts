@@ -21,4 +21,4 @@ test('the bundle starts, and omits the generated Kubernetes classes', async () =
   expect(code.includes('V1PodSpec')).toBe(false)
   // test/e2e/support/kind-setup.ts rewrites this line.
   expect(/^(const|var) RENDERER_REVISION = \d+/m.test(code)).toBe(true)
-}, 120_000)
+})

@@ -18,14 +18,13 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ENTRIES, fileOf } from '../../member/package/entries.ts'
 import { VERSION } from '../../member/src/version.ts'
-import { eventually } from '../support/eventually.ts'
+import { DEADLINE_MS, eventually } from '../support/eventually.ts'
 import { freePortOffset } from '../support/free-ports.ts'
 import { STANDALONE_ENTRIES } from './project.ts'
 import { TARBALL } from './tarball.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const TARBALL_BYTES_MAX = 3_300_000
-const INSTALL_MS = 120_000
 const END_MS = 5000
 
 let folder = ''
@@ -52,7 +51,7 @@ describe('the npm package', () => {
     // The tests' own compile cache would hide where the package puts its cache.
     vi.stubEnv('NODE_COMPILE_CACHE', undefined)
     vi.stubEnv('XDG_CACHE_HOME', join(folder, 'cache'))
-  }, INSTALL_MS)
+  })
   afterAll(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
 
   test('has the bundle with its maps, the declarations, and no second copy of the code', () => {
@@ -144,7 +143,7 @@ describe('the npm package', () => {
       expect(run(process.execPath, '--input-type=module', '--eval', program)).toBe('function\n')
     },
     // npm installs every development dependency and compiles the package.
-    4 * INSTALL_MS,
+    480_000,
   )
 
   test.each(['raftbase', 'raftbase/simulator'])('%s refuses an old Node.js in one line', (name) => {
@@ -220,7 +219,7 @@ describe('the npm package', () => {
     const ran = spawnSync(process.execPath, argv, {
       cwd: folder,
       encoding: 'utf8',
-      timeout: 30_000,
+      timeout: DEADLINE_MS,
     })
     const stdout: unknown = expect.stringContaining('# pass 1\n')
     expect(ran).toMatchObject({ status: 0, stdout, stderr: '' })

@@ -81,7 +81,7 @@ function idToken(exp: number): string {
   return `e30.${Buffer.from(JSON.stringify({ exp })).toString('base64url')}.e30`
 }
 
-describe.runIf(hasApiServer('logins'))('on a real API server', { timeout: 120_000 }, () => {
+describe.runIf(hasApiServer('logins'))('on a real API server', () => {
   beforeAll(async () => {
     const PATH = [process.env['KUBEBUILDER_ASSETS'], process.env['PATH']].join(delimiter)
     plugin = await Plugin.build({ PATH, KUBERNETES_SERVICE_HOST: '', NO_PROXY: '', no_proxy: '' })

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../support/command.ts'
 import { ROOT } from '../support/documents.ts'
+import { DEADLINE_MS } from '../support/eventually.ts'
 
 const REPOSITORY_URL = 'http://127.0.0.1/owner/name'
 
@@ -17,7 +18,7 @@ function runStep(step: string, env: Record<string, string>, date = 'unreleased')
   onTestFinished(() => rmSync(cwd, { recursive: true }))
   writeFileSync(join(cwd, 'CHANGELOG.md'), `## 1.2.3 (${date})\n`)
   const args = [step, '1.2.3', join(cwd, 'release')]
-  return runCommand(join(ROOT, '.release/steps.sh'), args, { timeoutMs: 30_000, cwd, env })
+  return runCommand(join(ROOT, '.release/steps.sh'), args, { timeoutMs: DEADLINE_MS, cwd, env })
 }
 
 test.each<[string, Record<string, string>, string]>([

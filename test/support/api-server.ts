@@ -13,12 +13,13 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { testCa, leaf } from './certificates.ts'
 import { type CommandResult, runCommand } from './command.ts'
+import { DEADLINE_MS } from './eventually.ts'
 import { freePorts } from './free-ports.ts'
 import { QUICK_GO } from './quick-go.ts'
 import { findProgram, hasPrograms } from './tools.ts'
 
 const START_TIMEOUT_MS = 90_000
-const COMMAND_TIMEOUT_MS = 30_000
+const COMMAND_TIMEOUT_MS = DEADLINE_MS
 const DEFAULT_NAMESPACE = '/api/v1/namespaces/default'
 const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
 const YAML = 'application/yaml'

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
 import { runCommand } from './command.ts'
+import { DEADLINE_MS } from './eventually.ts'
 import { unavailable } from './tools.ts'
 
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
@@ -33,7 +34,7 @@ export async function checkOutRelease(
   version: keyof typeof RELEASES,
 ): Promise<Released | undefined> {
   const commit = RELEASES[version]
-  const options = { timeoutMs: 30_000, cwd: REPOSITORY }
+  const options = { timeoutMs: DEADLINE_MS, cwd: REPOSITORY }
   const found = await runCommand('git', ['cat-file', '-e', `${commit}^{commit}`], options)
   if (found.code !== 0) {
     unavailable(`the upgrade from ${version}`, `run git fetch --unshallow, to get commit ${commit}`)

@@ -25,6 +25,14 @@ export const INTEGRATION = [
   ...CRASH_POINTS,
   ...LONG_SIMULATIONS,
 ]
+/**
+ * These integration tests assume that no leader changes by itself, or that a default timeout of the
+ * product is enough. They run one at a time, after the others.
+ */
+export const ALONE = [
+  'test/faults/{disk,restore}.test.ts',
+  'test/member/sdk/adapters/{limits-and-caches,session}.process.test.ts',
+]
 export const PACKAGE = ['test/package/**/*.test.ts']
 export const E2E = ['test/e2e/**/*.test.ts']
 export const NIGHTLY = ['test/**/*.nightly.test.ts']

@@ -37,7 +37,7 @@ export class UserAdmin {
           return String(error).includes('already exists') || undefined
         },
       )
-    const patience = { timeoutMs: 30_000, everyMs: 50, explain: () => String(last) }
+    const patience = { everyMs: 50, explain: () => String(last) }
     await eventually('a user root', tryToAdd, patience)
     await this.call('role/add', { name: 'root' })
     await this.call('user/grant', { user: 'root', role: 'root' })

@@ -6,12 +6,13 @@ import type { ServerResponse } from 'node:http'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ClusterLog } from '../../../member/src/tools/archive/cluster-log.ts'
 import { encodePage } from '../../../member/src/store/node/feed/page-codec.ts'
+import { DEADLINE_MS } from '../../support/eventually.ts'
 import { collect } from '../../support/log-harness.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 import { SOURCE_CLUSTER } from '../../support/snapshot-files.ts'
 import { damaged, sample, serve } from '../backup/support.ts'
 
-const PATIENCE = { timeout: 20_000, interval: 2 }
+const PATIENCE = { timeout: DEADLINE_MS, interval: 2 }
 const OTHER_LINEAGE = 'b'.repeat(16)
 
 /** Starts a fake member. The revision in its pages identifies it, and member 0 is the leader. */

@@ -107,4 +107,4 @@ test('deadlines do not begin again with a restore or an undo, and 0.3.0 refuses 
     expect(refused.stderr).toMatch(/newer (cluster|version)/)
     expect([refused.code === 0, existsSync(dataDir)]).toEqual([false, false])
   }
-}, 120_000)
+})

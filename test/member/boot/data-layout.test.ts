@@ -57,7 +57,7 @@ test('the move into member/ loses nothing, wherever it and the next start crash'
     const { store, warnings } = await open(directory, { nests: crashesAt % 2 === 0 })
     expect([contents(store), contents(directory), warnings]).toEqual([FILES, FILES, []])
   }
-}, 60_000)
+})
 
 test.each([
   ['a move that fails', [], 9],

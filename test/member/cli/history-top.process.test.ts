@@ -4,11 +4,12 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import type { KeyHistory } from '../../../member/src/wire/rest-contract.ts'
 import { EtcdClient } from '../../etcd-api/support/etcd-client.ts'
+import { DEADLINE_MS } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
 import { basic, type Login, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import { command } from './support.ts'
 
-const PATIENCE = { timeout: 30_000 }
+const PATIENCE = { timeout: DEADLINE_MS }
 
 let cluster: ProcessCluster
 let admin: UserAdmin

@@ -31,7 +31,6 @@ import {
 
 const PATH = '/test/Call'
 /** The timeout allows for a busy machine. */
-const PATIENT = { timeout: 20_000 }
 const limits = {
   messageBytesMax: 1000,
   budget: new ByteBudget(),
@@ -132,7 +131,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
       await settled(client.session)
       look()
       call.stream.write(Buffer.of(8))
-      await expect.poll(() => messages.length, PATIENT).toBe(round)
+      await expect.poll(() => messages.length).toBe(round)
     }
     await settled(client.session)
     expect(call.ending).toBeUndefined()
@@ -155,14 +154,14 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     }
     for (const how of ['whole', 'cancelled', 'late']) {
       const call = begin()
-      await expect.poll(() => heldBytes, PATIENT).toBeGreaterThanOrEqual(message.length - 1)
+      await expect.poll(() => heldBytes).toBeGreaterThanOrEqual(message.length - 1)
       expect(await begin().ended()).toEqual({ code: 8, message: 'etcdserver: too many requests' })
       expect(await client.ask(PATH, Uint8Array.of(7))).toMatchObject({ code: 0 })
       expect(call.ending).toBeUndefined()
       if (how === 'whole') call.stream.write(message.subarray(-1))
       else if (how === 'cancelled') call.cancel()
       else for (let looks = 0; looks < 2; looks++) look()
-      await expect.poll(() => heldBytes, PATIENT).toBe(0)
+      await expect.poll(() => heldBytes).toBe(0)
     }
   })
 
@@ -222,7 +221,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     for (let i = 0; i < 100; i++) await settled(client.session)
     expect(reasons).toEqual([])
     await settled(client.session)
-    await expect.poll(() => reasons[0], PATIENT).toBe('too_many_pings')
+    await expect.poll(() => reasons[0]).toBe('too_many_pings')
   })
 
   test('pings keep a connection open, and each call resets the ping count', async () => {
@@ -243,7 +242,7 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     // No state from its calls remains that would keep the connection open.
     for (let looks = 0; looks <= limits.idleChecksMax; looks++) look()
     await once(client.session, 'close')
-    await expect.poll(ends, PATIENT).toBe(1)
+    await expect.poll(ends).toBe(1)
   })
 
   test('a client that does not read causes backpressure, and gets the rest when it reads again', async () => {
@@ -265,12 +264,12 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     const call = client.open(PATH)
     call.stream.pause()
     call.send(new Uint8Array(1))
-    await expect.poll(() => isPaused, PATIENT).toBe(true)
+    await expect.poll(() => isPaused).toBe(true)
     expect(sent).toBeLessThan(100)
     call.stream.resume()
     expect(await call.ended()).toEqual({ code: 10, message: '50 % – fertig\n' })
     const received = (): number => call.received.reduce((sum, { length }) => sum + length, 0)
-    await expect.poll(received, PATIENT).toBe(sent * size)
+    await expect.poll(received).toBe(sent * size)
   })
 
   test('a gzip message arrives before the end of its request, unless it is too large or damaged', async () => {
@@ -316,11 +315,11 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
     const left = client.open(PATH)
     await settled(client.session)
     left.cancel()
-    await expect.poll(() => closed, PATIENT).toBe(2)
+    await expect.poll(() => closed).toBe(2)
     client.open(PATH)
     await settled(client.session)
     client.close()
-    await expect.poll(() => closed, PATIENT).toBe(3)
+    await expect.poll(() => closed).toBe(3)
   })
 })
 

@@ -73,7 +73,7 @@ test(
     }
     await run(source, target)
     for (const server of [source, target]) {
-      await expect.poll(() => keysOf(server), { timeout: 10_000 }).toHaveLength(5)
+      await expect.poll(() => keysOf(server)).toHaveLength(5)
     }
     expect(await deadlinesOf(target)).toEqual({
       ...(await deadlinesOf(source)),
@@ -124,7 +124,7 @@ test.skipIf(ETCD === undefined)(
     const dayLease = (await keysOf(target))[0]!.lease
     await kv.put('short', 'v', { ttlSeconds: 1 })
     await run(source, target, { overwrites: true })
-    await expect.poll(() => keysOf(target), { timeout: 20_000 }).toHaveLength(5)
+    await expect.poll(() => keysOf(target)).toHaveLength(5)
 
     const [before, after] = [await keysOf(source), await keysOf(target)]
     expect(after.map(({ key, value, lease }) => [text(key), text(value), lease])).toEqual([

@@ -14,7 +14,6 @@ import { ENDPOINTS, requestsOf, statusOf } from './users-support.ts'
 
 const ROOT = basic(ROOT_LOGIN)
 const WRONG = basic({ user: 'root', password: 'x' })
-const PATIENCE = { timeout: 30_000 }
 /** Every other route needs credentials, including routes that are added later. */
 const OPEN = ['/healthz', '/startupz', '/livez', '/readyz', '/metrics']
 /** Every other route needs a user with a role. */
@@ -65,7 +64,7 @@ async function follow(path: string, headers: Record<string, string>) {
     response.on('end', () => (stream.isOver = true))
   }).end()
   onTestFinished(() => void sent.destroy())
-  await expect.poll(() => stream.text, PATIENCE).toContain('retry:')
+  await expect.poll(() => stream.text).toContain('retry:')
   return stream
 }
 
@@ -75,7 +74,7 @@ test('the header was ignored while authentication was off', () => {
 
 test.each(OPEN)('%s needs no credentials and ignores wrong ones', async (path) => {
   const both = () => Promise.all([send(`GET ${path}`), send(`GET ${path}`, WRONG)])
-  await expect.poll(both, PATIENCE).toEqual([200, 200])
+  await expect.poll(both).toEqual([200, 200])
 })
 
 test.each(requestsOf(ENDPOINTS).filter(({ path }) => !OPEN.includes(path)))(
@@ -170,14 +169,14 @@ test('streams end without further events when their user loses the permission (X
   const status = await follow('/v1/status/stream', basic(login))
   await admin.addUser('bystander', [])
   await send('PUT /v1/kv/news/early', ROOT)
-  await expect.poll(() => keys.text, PATIENCE).toContain('news/early')
+  await expect.poll(() => keys.text).toContain('news/early')
   await admin.call('user/revoke', { name: 'reader', role: 'reader' })
   await send('PUT /v1/kv/news/late', ROOT)
-  await expect.poll(() => keys.isOver, PATIENCE).toBe(true)
+  await expect.poll(() => keys.isOver).toBe(true)
   expect(keys.text).not.toContain('news/late')
   expect(status.isOver).toBe(false)
   await admin.call('user/delete', { name: 'reader' })
-  await expect.poll(() => status.isOver, PATIENCE).toBe(true)
+  await expect.poll(() => status.isOver).toBe(true)
 })
 
 test('a permission that is revoked while the body is awaited is not used', async () => {

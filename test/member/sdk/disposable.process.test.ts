@@ -34,4 +34,4 @@ test('a cache flood evicts only the oldest cache keys, while durable writes go o
     message: expect.stringContaining('larger than the space of its whole class'),
     details: { reason: 'exceedsClass' },
   })
-}, 60_000)
+})

@@ -17,7 +17,7 @@ test('without a majority, local reads succeed and every timeout names the cause'
   using first = await member.machine(COUNTER)
   await first.propose('')
   await other.close()
-  await expect.poll(() => member.state?.status.leader, { timeout: 20_000 }).toBeUndefined()
+  await expect.poll(() => member.state?.status.leader).toBeUndefined()
 
   const brief = { timeoutMs: 200 }
   for (const cluster of [client, member]) {

@@ -206,7 +206,7 @@ test.skipIf(ETCD === undefined)("an undo warns that etcd's proxy hides deadlines
   onTestFinished(() => void proxy.kill('SIGKILL'))
   const plan = (url: string) => site.command('proxied/', to, '--dry-run', `--client-urls=${url}`)
   await expect
-    .poll(() => plan(`http://${address}`), { timeout: 20_000 })
+    .poll(() => plan(`http://${address}`))
     .toMatchObject({ code: 0, stderr: expect.stringContaining('a proxy that hides deadlines') })
   expect(await plan(site.url)).toMatchObject({ code: 0, stderr: '' })
 })

@@ -19,7 +19,6 @@ import { clientOf, configMap, silentLog } from '../support.ts'
 import { KUBE_API_CONTRACT } from './kube-api-contract.ts'
 
 const CAN_RUN = hasApiServer('the client of the operator on a real API server')
-const START_MS = 120_000
 
 describe.runIf(CAN_RUN)('a real API server', () => {
   let server: ApiServer
@@ -29,7 +28,7 @@ describe.runIf(CAN_RUN)('a real API server', () => {
   beforeAll(async () => {
     server = await ApiServer.start()
     client = clientOf(await openKubeconfigAccess(server.kubeconfig))
-  }, START_MS)
+  })
 
   afterAll(async () => {
     client?.close()
@@ -132,54 +131,50 @@ describe.runIf(CAN_RUN)('a real API server', () => {
     )
   })
 
-  test(
-    'an informer survives a restart of the API server and converges on its state [nightly]',
-    async () => {
-      const namespace = await newNamespace()
-      const store = new ObjectStore({ indexedLabels: [], hasSynced: () => informer.hasSynced })
-      const restarts: string[] = []
-      const informer: Informer = new Informer({
-        api: client,
-        type: CONFIG_MAPS,
-        store,
-        namespace,
-        clock: systemClock,
-        timers: systemTimers,
-        prng: new SeededPrng(1),
-        log: silentLog,
-        observer: {
-          synced: () => undefined,
-          heard: () => undefined,
-          restarted: (reason) => restarts.push(reason),
-          missed: () => undefined,
-        },
-        onDelta: () => undefined,
-      })
-      const aborter = new AbortController()
-      const running = informer.run(aborter.signal)
-      await eventually('it has synced', () => informer.hasSynced)
-      await client.create(CONFIG_MAPS, configMap('before', {}, { namespace }))
-      await eventually(
-        'the first is seen',
-        () => store.get({ namespace, name: 'before' }) !== undefined,
-      )
-      await server.stopApi()
-      await eventually('the watch has broken', () => restarts.length > 0)
-      await server.startApi()
-      await client.create(CONFIG_MAPS, configMap('after', {}, { namespace }))
-      await client.delete(CONFIG_MAPS, { namespace, name: 'before' })
-      await eventually(
-        'the second is seen',
-        () => store.get({ namespace, name: 'after' }) !== undefined,
-      )
-      await eventually(
-        'the first is gone',
-        () => store.get({ namespace, name: 'before' }) === undefined,
-      )
-      aborter.abort()
-      await running
-      expect(restarts).toContain('broken')
-    },
-    START_MS,
-  )
+  test('an informer survives a restart of the API server and converges on its state [nightly]', async () => {
+    const namespace = await newNamespace()
+    const store = new ObjectStore({ indexedLabels: [], hasSynced: () => informer.hasSynced })
+    const restarts: string[] = []
+    const informer: Informer = new Informer({
+      api: client,
+      type: CONFIG_MAPS,
+      store,
+      namespace,
+      clock: systemClock,
+      timers: systemTimers,
+      prng: new SeededPrng(1),
+      log: silentLog,
+      observer: {
+        synced: () => undefined,
+        heard: () => undefined,
+        restarted: (reason) => restarts.push(reason),
+        missed: () => undefined,
+      },
+      onDelta: () => undefined,
+    })
+    const aborter = new AbortController()
+    const running = informer.run(aborter.signal)
+    await eventually('it has synced', () => informer.hasSynced)
+    await client.create(CONFIG_MAPS, configMap('before', {}, { namespace }))
+    await eventually(
+      'the first is seen',
+      () => store.get({ namespace, name: 'before' }) !== undefined,
+    )
+    await server.stopApi()
+    await eventually('the watch has broken', () => restarts.length > 0)
+    await server.startApi()
+    await client.create(CONFIG_MAPS, configMap('after', {}, { namespace }))
+    await client.delete(CONFIG_MAPS, { namespace, name: 'before' })
+    await eventually(
+      'the second is seen',
+      () => store.get({ namespace, name: 'after' }) !== undefined,
+    )
+    await eventually(
+      'the first is gone',
+      () => store.get({ namespace, name: 'before' }) === undefined,
+    )
+    aborter.abort()
+    await running
+    expect(restarts).toContain('broken')
+  })
 })

@@ -121,7 +121,7 @@ describe.skipIf(!hasS3Server('an archive in S3'))('in a bucket', () => {
     const reading = store.read('t/a')[Symbol.asyncIterator]()
     if (step === 'body') await reading.next()
     const code = failureCode(step === 'write' ? store.write('t/b', SMALL) : reading.next())
-    await expect.poll(() => [requests.length, deadlines.size], { timeout: 25_000 }).toEqual([1, 1])
+    await expect.poll(() => [requests.length, deadlines.size]).toEqual([1, 1])
     const { socket } = requests[0]!
     for (const [expire, delayMs] of deadlines) if (delayMs <= 10_000) expire()
     expect(await code).toBe('STORAGE_UNREACHABLE')

@@ -67,4 +67,4 @@ test('a state at every limit is restored from its snapshot', () => {
   const restorer = new StateMachineRestorer()
   for (const chunk of machine.capture().chunks()) restorer.addChunk(chunk)
   expect(restorer.finish().hash()).toBe(machine.hash())
-}, 120_000)
+})

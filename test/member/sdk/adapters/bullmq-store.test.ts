@@ -94,7 +94,7 @@ test('each command takes effect once, although writes are lost, late, repeated o
   expect(new Set(taken)).toEqual(new Set(upTo(320)))
   for (const { tickets } of [...programs, program(member)])
     expect(await tickets()).toEqual(upTo(320).slice(-KEPT_TICKETS))
-}, 120_000)
+})
 
 test('a slow program of another version gets its turn beside a busy one', async () => {
   const { member } = await emptied()
@@ -107,7 +107,7 @@ test('a slow program of another version gets its turn beside a busy one', async 
   while (tickets.length === 0) await busy.take()
   await taking
   expect(tickets[0]).toBeGreaterThan(0)
-}, 60_000)
+})
 
 test('a program that missed the end of its own turn still waits for the next claim', async () => {
   const { member } = await emptied()
@@ -123,7 +123,6 @@ test('a program that missed the end of its own turn still waits for the next cla
 
 test.for(['during an attempt', 'between two attempts'])(
   'a program whose call times out %s gives up its turn',
-  { timeout: 60_000 },
   async (moment) => {
     const { member } = await emptied()
     const rival = program(member, undefined, 2)
@@ -152,7 +151,7 @@ test.for(['during an attempt', 'between two attempts'])(
     const taking: Promise<unknown> = take()
     // The code is TIMEOUT, or OUTCOME_UNKNOWN if the program had asked its rival to run the call.
     await expect(taking).rejects.toThrow('the queue did not respond')
-    await expect.poll(() => deleted, { timeout: 20_000 }).toContain(claim)
+    await expect.poll(() => deleted).toContain(claim)
   },
 )
 
@@ -175,7 +174,7 @@ test('a checkpoint that was overtaken writes no old rows', async () => {
   thawed.resolve()
   await overtaken
   expect(await program(member).take()).toBe(2)
-}, 60_000)
+})
 
 test('a query does not combine its cached rows with those of a newer checkpoint', async () => {
   const { member } = await emptied()
@@ -197,7 +196,7 @@ test('a query does not combine its cached rows with those of a newer checkpoint'
     ticket: draft.get('ticket', numberKey(1)),
   }))
   expect(rows).toEqual({ next: 2, ticket: 1 })
-}, 60_000)
+})
 
 test('a journal with a missing entry or of a newer format is refused', async () => {
   const { member } = await emptied()
@@ -211,7 +210,7 @@ test('a journal with a missing entry or of a newer format is refused', async () 
   await expect(program(member).take()).rejects.toMatchObject({ code: 'MACHINE_DAMAGED' })
   await member.kv.put('machine/t/journal/head', { format: 2 })
   await expect(program(member).take()).rejects.toMatchObject({ code: 'LEVEL_UNSUPPORTED' })
-}, 60_000)
+})
 
 test('a store that results have filled can still complete its checkpoint', async () => {
   await using cluster = await startTestCluster({ settings: { quotaBackendBytes: 4 * 1024 * 1024 } })
@@ -235,4 +234,4 @@ test('a store that results have filled can still complete its checkpoint', async
     ({ key }) => key,
   )
   expect(stored).toHaveLength(count)
-}, 60_000)
+})

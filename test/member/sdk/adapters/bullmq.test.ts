@@ -30,26 +30,25 @@ test('a job fails with the start of an error that is larger than a request', asy
   const { queue, worker } = await started(() => Promise.reject(new Error('x'.repeat(2_000_000))))
   await Promise.all([once(worker, 'failed'), queue.add('job', {})])
   expect((await queue.getJob('1'))?.failedReason).toBe('x'.repeat(65_536))
-}, 60_000)
+})
 
 test('a bulk with a job that is too large adds none', async () => {
   const { queue } = await started(async () => {})
   const jobs = [1, 2_000_000].map((length) => ({ name: 'job', data: 'x'.repeat(length) }))
   await expect(queue.addBulk(jobs)).rejects.toMatchObject({ code: 'REQUEST_TOO_LARGE' })
   expect(await queue.getJobCountByTypes()).toBe(0)
-}, 60_000)
+})
 
 test('retryJobs retries each job once, although it fails again before the last step', async () => {
   const { queue } = await started(() => Promise.reject(new Error('failed')))
   const jobs = await queue.addBulk(Array.from({ length: 20 }, () => ({ name: 'job', data: {} })))
-  const allFailed = () =>
-    expect.poll(() => queue.getFailedCount(), { timeout: 30_000 }).toBe(jobs.length)
+  const allFailed = () => expect.poll(() => queue.getFailedCount()).toBe(jobs.length)
   await allFailed()
   await queue.retryJobs({ count: 1 })
   await allFailed()
   const attempts = (await queue.getFailed()).map(({ attemptsMade }) => attemptsMade)
   expect(attempts).toEqual(jobs.map(() => 2))
-}, 60_000)
+})
 
 test('a worker whose result does not fit warns, and completes the job once there is space', async () => {
   const warned = Promise.withResolvers<string>()
@@ -60,7 +59,7 @@ test('a worker whose result does not fit warns, and completes the job once there
   expect(await warned.promise).toContain('the store is full')
   await Promise.all([once(worker, 'completed'), kv.delete({ prefix: 'other/' })])
   expect(await queue.getJob('1')).toMatchObject({ attemptsStarted: 1, attemptsMade: 1 })
-}, 60_000)
+})
 
 test.each([
   [11_000, 'fulfilled'],

@@ -50,4 +50,4 @@ test('a flood of entries and counters evicts its own, and durable writes go on',
     expect(await keyv.set('grows', 'x'.repeat(megabytes * 1e6))).toBe(false)
     expect(await keyv.get('grows')).toBeUndefined()
   }
-}, 120_000)
+})

@@ -72,4 +72,4 @@ test('counts are exact through a killed leader, and an outage gets quick answers
   for (const name of LIMITERS) {
     await expect.poll(async () => (await send(survivor, `/${name}/refuse`)).status).toBe(429)
   }
-}, 120_000)
+})

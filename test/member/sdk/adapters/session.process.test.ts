@@ -4,6 +4,7 @@
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { eventually } from '../../../support/eventually.ts'
+import { expectAtMostNightly } from '../../../support/nightly.ts'
 import { pollJson } from '../../../support/poll.ts'
 import { Instances } from './support/instances.ts'
 import type { SessionApp } from './support/session-app.ts'
@@ -50,7 +51,7 @@ describe.each(['express', 'fastify'] as const)('sessions on %s', (library) => {
       expect(await everybody(() => url)).toMatchObject(USERS.map(() => ({ status: 503 })))
     }
     expect((await new Browser().visit(instances.url(survivor, '/login/eve'))).status).toBe(503)
-    expect(performance.now() - fromMs).toBeLessThan(FAILURE_MS_MAX)
+    expectAtMostNightly('the failing requests', performance.now() - fromMs, FAILURE_MS_MAX)
 
     await instances.start(leader)
     await eventually(async () => (await browsers[0]!.visit(url)).status === 200)

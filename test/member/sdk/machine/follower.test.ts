@@ -21,8 +21,6 @@ const SUM = {
 /** Each command leaves a snapshot. */
 const SNAPSHOT_EVERY = 1
 
-const WITHIN = { timeout: 20_000 }
-
 /** Forwards all requests, but drops watch responses while `isDeaf` is set. */
 class DeafChannel extends Http2Channel implements Channel {
   isDeaf = false
@@ -61,14 +59,14 @@ test("a lagging machine reports its command's outcome as unknown, and reaches th
   const applied = behind.subscribe()
   const lost = behind.propose(2)
   lost.catch(() => undefined)
-  await expect.poll(() => other.read(({ sum }) => sum), WITHIN).toBe(3)
+  await expect.poll(() => other.read(({ sum }) => sum)).toBe(3)
   const coveredCount = async (): Promise<number> => {
     await other.propose(0)
     const { value = '' } = await member.kv.get('machine/sum/v2/head')
     return Number(/"index":(\d+)/.exec(value)?.[1])
   }
   expect(await other.propose(4)).toBe(7)
-  await expect.poll(coveredCount, WITHIN).toBeGreaterThan(2)
+  await expect.poll(coveredCount).toBeGreaterThan(2)
   const { revision } = await member.kv.put('now', '')
   const compacted = await fetch(`http://${settings!.apiAddr}/v1/compaction`, {
     method: 'POST',
