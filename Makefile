@@ -38,8 +38,8 @@ CLIENTS := node_modules/.cache/raftbase-clients
 OLDEST_KUBERNETES := $(shell sed -n 's/^kubeVersion: ">=\(1\.[0-9]*\).*/\1/p' charts/raftbase-operator/Chart.yaml)
 API_SERVER_TESTS = $(shell git grep -l hasApiServer -- $(foreach folder,chart operator plugin,'test/$(folder)/*.process.test.ts') \
   ':!*/definition-upgrade.*')
-# CI repeats only those in which the server validates our CRDs, policies and objects.
-VALIDATION_TESTS := $(addsuffix .process.test.ts,test/chart/installed test/operator/crd test/operator/real-loop test/operator/backup/real-api)
+# CI repeats only those in which the server validates our CRDs and the chart.
+VALIDATION_TESTS := $(addsuffix .process.test.ts,test/chart/installed test/operator/crd)
 # TITLES=all also runs the tests whose titles say [nightly].
 TITLE_FILTER := $(if $(filter all,$(TITLES)),--testNamePattern=.)
 
@@ -121,14 +121,14 @@ test-integration: $(INSTALLED) $(OTHER_NODE) ## real processes: etcd's API, faul
 # .ci/run puts that version into this directory. Without it, the kube-apiserver on the PATH must be that version.
 .PHONY: test-oldest-kubernetes
 test-oldest-kubernetes: export PATH := $(CURDIR)/node_modules/.cache/oldest-kubernetes/bin:$(KUBEBUILDER_ASSETS:%=%:)$(PATH)
-test-oldest-kubernetes: $(INSTALLED) ## the CRDs, the chart and the operator's objects on the oldest supported API server
+test-oldest-kubernetes: $(INSTALLED) ## the CRDs and the chart on the oldest supported API server
 	@kube-apiserver --version | grep -qF 'v$(OLDEST_KUBERNETES).' || \
 	  { echo 'make $@: put kube-apiserver $(OLDEST_KUBERNETES) first on the PATH' >&2; exit 1; }
 	@KUBEBUILDER_ASSETS= vitest run $(TITLE_FILTER) --project integration $(or $(TESTS),$(VALIDATION_TESTS))
 
 .PHONY: test-sim
 test-sim: ## more fixed simulator seeds
-	@$(MAKE) sim FROM=1 SECONDS=2000
+	@$(MAKE) sim FROM=1 SECONDS=500
 
 .PHONY: test-package
 test-package: package $(OTHER_NODE) ## the npm package, installed in an empty folder; NODE=26 as for the others

@@ -34,7 +34,7 @@ function application(ca: CertificatePair): CertificatePair {
   return memberLeaf(ca, { hosts: [], usages: ['client'] })
 }
 
-test('F44: provided certificates from another CA are adopted in phases without disruption', async () => {
+test('F44: provided certificates from another CA are adopted in phases without disruption [nightly]', async () => {
   const [first, second] = [createCompanyCa('first'), createCompanyCa('second')]
   const [old, next] = [first, second].map((one) => tls([first, second], application(one))) as [
     ProbeTls,

@@ -9,7 +9,7 @@ import { checkOutRelease } from '../support/released.ts'
 
 const PATIENT = { timeoutMs: 60_000 }
 
-test('programs of 0.2.0 take part until the upgrade, which frees the store that they have filled', async ({
+test('programs of 0.2.0 take part until the upgrade, which frees the store that they have filled [nightly]', async ({
   skip,
 }) => {
   const released = (await checkOutRelease('0.2.0')) ?? skip('the release is not in this clone')

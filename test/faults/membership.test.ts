@@ -133,7 +133,7 @@ test('a removed leader steps down when its removal is committed, and causes no d
   })
 })
 
-test('a member that is removed while cut off campaigns in vain, and learns of its removal when it returns (F51)', async () => {
+test('a member that is removed while cut off campaigns in vain, and learns of its removal when it returns (F51) [nightly]', async () => {
   await FaultRun.scenario('F51 follower', { members: 3 }, async (run) => {
     const leader = await run.leader(run.members)
     const [gone, kept] = run.others(leader) as [MemberProcess, MemberProcess]

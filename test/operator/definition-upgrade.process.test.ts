@@ -8,6 +8,7 @@ import { parse, parseAllDocuments } from 'yaml'
 import { SeededPrng } from '../../lib/prng.ts'
 import { type ApiResponse, ApiServer, hasApiServer, NO_WATCH_CACHE } from '../support/api-server.ts'
 import { eventually } from '../support/eventually.ts'
+import { IS_NIGHTLY } from '../support/nightly.ts'
 import { acceptedSpec, type Schema } from './support/random-specs.ts'
 import { adminClientOf } from './support.ts'
 import type { KubeObject } from '../../operator/src/api/kube-object.ts'
@@ -46,7 +47,7 @@ function schemaOf(definition: Json, part: 'spec' | 'status'): Schema {
 }
 
 /** The number of specs that are generated from the earlier schema. */
-const RANDOM_SPECS = 40
+const RANDOM_SPECS = IS_NIGHTLY ? 40 : 10
 
 /**
  * Adds a mark that distinguishes this definition from earlier ones once the server publishes it.

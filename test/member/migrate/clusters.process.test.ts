@@ -35,7 +35,7 @@ async function serve(cluster: EtcdCluster | ProcessCluster): Promise<Server> {
 }
 
 test(
-  'a cluster of three migrates to another, although one member of each dies during the copy',
+  'a cluster of three migrates to another, although one member of each dies during the copy [nightly]',
   async () => {
     const source = await serve(await (OTHER === 'etcd' ? EtcdCluster : ProcessCluster).create(3))
     const target = await serve(await ProcessCluster.create(3))

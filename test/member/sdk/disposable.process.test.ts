@@ -7,7 +7,7 @@ import { startSite } from '../undo/support.ts'
 const QUOTA = 8 * 1024 * 1024
 const PAGE = 'x'.repeat(20_000)
 
-test('a cache flood evicts only the oldest cache keys, while durable writes go on', async () => {
+test('a cache flood evicts only the oldest cache keys, while durable writes go on [nightly]', async () => {
   const site = await startSite(1, [`--quota-backend-bytes=${QUOTA}`])
   onTestFinished(() => site.close())
   const cluster = connect({ endpoints: site.url })

@@ -56,12 +56,21 @@ const FAULT_CASES: readonly (readonly [name: string, trouble: FaultCase])[] = [
   ],
 ]
 
-/** In CI the scenarios of a file take turns: each gets one plain crash and one of the rare faults. */
+/** In CI the scenarios of a file take turns: each gets one plain crash, and each rare fault runs once. */
 function faultCasesOf(turn: number): typeof FAULT_CASES {
   if (IS_NIGHTLY) return FAULT_CASES
   const plain = FAULT_CASES.filter(([, { rarity }]) => rarity === 1)
   const rare = FAULT_CASES.filter(([, { rarity }]) => rarity > 1)
-  return [plain, rare].map((cases) => cases[turn % cases.length]!)
+  return [plain[turn % plain.length]!, ...rare.slice(turn, turn + 1)]
+}
+
+/** In CI the scenarios also take turns with a second operator and with lagging caches. */
+function circumstancesOf(turn: number): readonly Circumstances[] {
+  const variants = [
+    { seed: 2, operators: 2 },
+    { seed: 3, operators: 1, turnPercent: 25 },
+  ] as const
+  return [{ seed: 1, operators: 1 }, ...(IS_NIGHTLY ? variants : [variants[turn % 2]!])]
 }
 
 export const isHealthy = (world: ClusterSimulation) => () =>
@@ -235,13 +244,12 @@ export function describeSparseScenarios(scenarios: readonly NamedScenario[]): vo
 }
 
 function describeBaselineRuns(all: ReturnType<typeof runsOf>): void {
-  describe.each(all)('%s', (_name, runs) => {
-    test.each([
-      { seed: 1, operators: 1 },
-      { seed: 2, operators: 2 },
-      { seed: 3, operators: 1, turnPercent: 25 },
-    ] as const)('%j', async (circumstances) => {
-      expect((await runs.baseline(circumstances)).effectCount).toBeGreaterThan(0)
-    })
+  describe.each(all)('%s', (name, runs) => {
+    test.each(circumstancesOf(all.findIndex(([other]) => other === name)))(
+      '%j',
+      async (circumstances) => {
+        expect((await runs.baseline(circumstances)).effectCount).toBeGreaterThan(0)
+      },
+    )
   })
 }

@@ -207,7 +207,7 @@ export function randomSpecCases(started: () => ApiServer): void {
     return (await client.get(RAFT_CLUSTERS, { namespace, name: 'demo' }))!
   }
 
-  test.for(seeds(IS_NIGHTLY ? 5 : 2))(
+  test.for(seeds(IS_NIGHTLY ? 5 : 1))(
     'settles: seed %i',
     { concurrent: true, timeout: 300_000 },
     async (seed) => {

@@ -17,7 +17,10 @@ const USERS = ['ada', 'bob', 'cy', 'dee']
 const FAILURE_MS_MAX = 6000
 const OUTAGE = /the cluster is unavailable, so requests with a session fail/g
 
-describe.each(['express', 'fastify'] as const)('sessions on %s', (library) => {
+describe.each([
+  ['express', 'express'],
+  ['fastify [nightly]', 'fastify'],
+] as const)('sessions on %s', (_, library) => {
   const app: SessionApp = { library, pluginTimeout: PLUGIN_TIMEOUT_MS }
 
   test('survive a killed leader, and fail fast without a majority', async () => {
