@@ -95,7 +95,7 @@ describe('two operators (F56)', () => {
     expect([...(await two.metric('raftbase_operator_leader')).values()]).toEqual([0])
   })
 
-  test('the leader is killed: the other acts within 15 s', async () => {
+  test('the leader is killed: the other acts within 15 s [nightly]', async () => {
     const [one, two] = await startPair(SLOW)
     one.signal('SIGKILL')
     await one.exited

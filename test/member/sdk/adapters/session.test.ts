@@ -12,7 +12,7 @@ import { fastify } from 'fastify'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { SessionStore } from '../../../../member/src/sdk/adapters/session/session.ts'
 import { ApplyingMember } from '../../etcd-api/applying-member.ts'
-import { LOST, Program } from '../program.ts'
+import { LOST, outcomeOf, Program } from '../program.ts'
 import { Browser, expressRoutes, fastifyRoutes, SECRET } from './support/session-routes.ts'
 
 const HOUR_MS = 3_600_000
@@ -304,6 +304,20 @@ test('a regenerate whose answer is lost succeeds, and then excludes the old gene
   await compareAndSet('a', 'a', next)
   await expect(compareAndSet('a', 'a', { user: 'ada' })).rejects.toMatchObject({ code: 'ENOENT' })
   expect(await get('a')).toEqual(next)
+})
+
+test('once an outage is reported, requests fail without waiting for their timeout', async () => {
+  const { program } = storeAt()
+  let isReported = false
+  const logger = { info() {}, warn: () => void (isReported = true) }
+  const store = new SessionStore(program.cluster, { logger })
+  const request = () => outcomeOf(store.get('a').catch((error: unknown) => error))
+  program.intercept = async () => LOST
+  const first = request()
+  await expect.poll(() => program.pass(100).then(() => isReported), { interval: 1 }).toBe(true)
+  const later = request()
+  await program.pass(0)
+  expect([first.value, later.value]).toMatchObject([{ status: 503 }, { status: 503 }])
 })
 
 test('a logout that a failover loses is sent again', async () => {
