@@ -10,9 +10,9 @@ import type { ListenAddress } from '../../config/address.ts'
 import type { ConnectionLimit } from '../../net/listener/connection-limit.ts'
 import { Listener } from '../../net/listener/listener.ts'
 import { VERSION } from '../../version.ts'
-import type { Agent } from '../discovery/agent.ts'
-import type { Route } from '../discovery/route.ts'
-import { roleOf, summaryOf } from '../discovery/summary.ts'
+import type { Agent } from './agent.ts'
+import type { Route } from './route.ts'
+import { roleOf, summaryOf } from './summary.ts'
 import { type InstanceStatus, registerInstanceMetrics } from '../metrics/instance-metrics.ts'
 import { textResponse } from '../rest/errors.ts'
 import { serveProbes } from '../rest/probe-listener.ts'
@@ -82,17 +82,19 @@ export class InstanceProbes {
 
   /** Opens the ports. One that is refused costs a warning and further attempts, but never a seat. */
   open(): void {
-    this.#opening = this.#opening.then(async () => {
-      const { signal } = this.#closing
-      for (let attempt = 0; !signal.aborted; attempt++) {
-        const refusal = await this.#listen()
-        if (refusal === undefined) return
-        if (attempt === QUIET_ATTEMPTS) {
-          this.#options.warn(`probes and metrics wait for their port: ${refusal.message}`)
-        }
-        await pause(systemTimers, RETRY_MS, signal)
+    this.#opening = this.#opening.then(() => this.#listenUntilOpen())
+  }
+
+  async #listenUntilOpen(): Promise<void> {
+    const { signal } = this.#closing
+    for (let attempt = 0; !signal.aborted; attempt++) {
+      const refusal = await this.#listen()
+      if (refusal === undefined) return
+      if (attempt === QUIET_ATTEMPTS) {
+        this.#options.warn(`probes and metrics wait for their port: ${refusal.message}`)
       }
-    })
+      await pause(systemTimers, RETRY_MS, signal)
+    }
   }
 
   /** Opens the ports that no other worker of this machine serves. */
