@@ -28,4 +28,22 @@ export const LOST_DISK_MUTANTS: readonly Mutant[] = [
     caughtBy: ['forgotten disk'],
     seedsMax: 100,
   },
+  {
+    name: 'no-remedy',
+    what: 'a late initial member waits for lost peers, and names no remedy',
+    file: 'member/src/store/node/start/bootstrap-gate.ts',
+    from: 'needed, ...advice },',
+    to: 'needed },',
+    caughtBy: ['liveness'],
+    with: {
+      membership: true,
+      leases: true,
+      hasUsers: true,
+      overlaps: true,
+      trims: true,
+      deadlines: true,
+    },
+    fromSeed: 607881407,
+    seedsMax: 1,
+  },
 ]

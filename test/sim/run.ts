@@ -103,6 +103,8 @@ export interface RunCounts {
  */
 const LIVENESS_ELECTIONS = 10
 const CONVERGENCE_ELECTIONS = 40
+/** The time within which a late initial member gives up, or names the remedy. */
+const LATE_MEMBER_MS = 40_000
 /** The time that a joining member needs to read who the voters are and to query them twice. */
 const FILE_MS = 5000
 
@@ -210,6 +212,7 @@ class Run {
     await this.#letLeasesEnd()
     await this.#strain()
     await this.#archiveEverything()
+    await this.#demandNoSilentWait()
     await this.#converge()
     await this.#drainWatchers()
     this.#cluster.finish()
@@ -383,6 +386,14 @@ class Run {
       else world.schedule({ delayMs: 50, run: () => world.act(() => void attempt()) })
     }
     void attempt()
+  }
+
+  /** Checks the late initial members, of which no progress is demanded. */
+  async #demandNoSilentWait(): Promise<void> {
+    const cluster = this.#cluster
+    const owed = () => cluster.current.flatMap((member) => cluster.owedByLate(member) ?? [])
+    if (owed().length > 0) await this.#advance(LATE_MEMBER_MS + this.#slackMs())
+    if (owed().length > 0) throw new CheckFailure('liveness', owed().join(', '))
   }
 
   /** Waits until every member that can run is running and has applied the same entries. */

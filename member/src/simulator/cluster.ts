@@ -229,6 +229,23 @@ export class SimCluster implements View {
     return used.length === 0 || 2 * used.length >= this.plan.members
   }
 
+  /**
+   * Returns what an initial member that cannot take part has yet to do. It must give up if a peer
+   * can tell it that too few initial members remain, and otherwise say what a person can do.
+   */
+  owedByLate(late: SimMember): string | undefined {
+    if (!late.isUp || late.isGone || late.isRemoved || this.canTakePart(late)) return undefined
+    const others = this.members.filter((other) => other !== late && this.isInitialMember(other))
+    const isProven = others.some(({ member, listensAt, identity }) => {
+      if (member === undefined || listensAt !== urlOf(identity)) return false
+      const left = others.filter(({ id }) => !member.stateMachine.removed.has(id))
+      return 2 * left.length < this.plan.members
+    })
+    if (isProven) return `${late.name} waits for initial members that have been removed`
+    if (late.hasToldRemedy || late.state === 'parked') return undefined
+    return `${late.name} waits for lost initial members, and names no remedy`
+  }
+
   /** A later incarnation of an initial member's name does not count, because it was added later. */
   isInitialMember({ identity: { name, incarnation } }: SimMember): boolean {
     return incarnation === 1 && this.#initialMembers.some((initial) => initial.name === name)

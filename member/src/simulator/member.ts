@@ -92,6 +92,8 @@ export class SimMember {
   exchangeCount = 0
   /** True if the member has reported that its disk is not the one that its peers know. */
   awaitsReplacement = false
+  /** True if the current process has logged a warning with a remedy. */
+  hasToldRemedy = false
   /** True if any process of this member has stored entries on the current disk. */
   hasLog = false
   #hasTakenPart = false
@@ -178,6 +180,7 @@ export class SimMember {
     if (this.state !== 'down' || this.isLost) return
     const { world, turnMs, network, trace, identity } = this.#options
     this.startCount++
+    this.hasToldRemedy = false
     this.state = 'starting'
     this.listensAt = this.peerUrl
     const process = new SimProcess({ world, turnMs, clockRate: this.clockRate })
@@ -433,6 +436,7 @@ export class SimMember {
     if (!process.isAlive) return
     const { trace, nameOf, onLog } = this.#options
     const [level, fields, message] = line
+    if (level === 'warn' && 'cure' in fields) this.hasToldRemedy = true
     if (trace.isOn && (level !== 'debug' || trace.isFull)) {
       trace.log(this.name, `${message} ${describeFields(fields, nameOf)}`)
     }

@@ -30,6 +30,10 @@ export interface MemberOptions {
    * benchmark, this is absent and no peer is asked.
    */
   readonly queryInitialPeer?: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
+  /** Asks whether so many initial members have been removed that too few can ever respond. */
+  readonly isTooLate?: () => Promise<boolean>
+  /** Called when that is so. This member then has to be replaced. */
+  readonly onTooLate?: () => void
   /**
    * `initialMembers` comes from SRV records, so other initial members may have had a shorter list.
    */

@@ -53,9 +53,26 @@ export function decideBootstrap(
   const used = responses.filter(({ isBlank }) => isBlank !== true)
   const isNew = used.length === 0
   const neededToBegin = isListFromDns ? initialMemberCount : majority
-  const needed = isNew ? neededToBegin - 1 : initialMemberCount - majority + 1
+  const needed = isNew ? neededToBegin - 1 : witnessesNeeded(initialMemberCount)
   const { length } = isNew ? responses : used
   return length >= needed ? { type: 'takesPart' } : { type: 'waits', needed }
+}
+
+/** Every majority of the initial members includes one of this many. */
+function witnessesNeeded(initialMemberCount: number): number {
+  return initialMemberCount - quorumOf(initialMemberCount) + 1
+}
+
+/**
+ * True if a membership has so few of the other initial members that a blank one would wait for ever.
+ * Their successors cannot respond for them, because they do not know who voted before they joined.
+ */
+export function lacksWitnesses(
+  others: readonly InitialPeer[],
+  membership: readonly { readonly id: MemberId }[],
+): boolean {
+  const left = others.filter((peer) => membership.some(({ id }) => id === peer.id))
+  return left.length < witnessesNeeded(others.length + 1)
 }
 
 export function initialPeersOf(

@@ -20,6 +20,7 @@ import {
   initialPeersOf,
   type BootstrapDecision,
 } from './bootstrap-decision.ts'
+import { REPLACE_LATE_MEMBER } from './lost-disk-errors.ts'
 import type { MemberOptions } from '../member-options.ts'
 import type { Ticker } from '../loop/ticker.ts'
 
@@ -30,6 +31,11 @@ import type { Ticker } from '../loop/ticker.ts'
 const QUERY_RETRY_MS = 500
 /** A new cluster normally forms faster, so only a member that waits longer logs a warning. */
 const WARN_AFTER_MS = 3000
+/** A warning with a cure reaches a program without a logger, so it waits until a person is needed. */
+const ADVISE_AFTER_MS = 30_000
+const CURE = `start them; if the cluster runs without them and they are gone for good, ${REPLACE_LATE_MEMBER}`
+/** The interval at which a waiting member checks that enough of its peers are still members. */
+const LATE_CHECK_MS = 3000
 
 interface BootstrapGateOptions {
   readonly member: MemberOptions
@@ -94,6 +100,8 @@ export class BootstrapGate implements TransportHandler {
     this.#timers = [
       timers.every(QUERY_RETRY_MS, () => this.#queryAll()),
       timers.after(WARN_AFTER_MS, () => this.#warnWaiting()),
+      timers.after(ADVISE_AFTER_MS, () => this.#advise()),
+      timers.every(LATE_CHECK_MS, () => void this.#maybeGiveUp().catch(this.#options.onFailure)),
     ]
   }
 
@@ -259,7 +267,20 @@ export class BootstrapGate implements TransportHandler {
     this.#maybeElect()
   }
 
-  #warnWaiting(): void {
+  async #maybeGiveUp(): Promise<void> {
+    const { isTooLate, onTooLate } = this.#options.member
+    if (!(await isTooLate?.()) || this.#state !== 'asking') return
+    this.#isUnused = true
+    this.#close()
+    onTooLate?.()
+  }
+
+  #advise(): void {
+    // With discovery, the agent says what the instance waits for.
+    if (this.#options.member.locate === undefined) this.#warnWaiting({ cure: CURE })
+  }
+
+  #warnWaiting(advice?: { readonly cure: string }): void {
     const { log, directory } = this.#options.member
     const state = directory.isRestored ? 'begins with a restored snapshot' : 'is blank'
     const responses = [...this.#responses.values()]
@@ -267,7 +288,7 @@ export class BootstrapGate implements TransportHandler {
     const needed = decision.type === 'waits' ? decision.needed : 0
     const missing = this.#others.filter(({ id }) => !this.#responses.has(id))
     log.warn(
-      { answered: namesOf(responses), missing: namesOf(missing), needed },
+      { answered: namesOf(responses), missing: namesOf(missing), needed, ...advice },
       `the data directory ${state}: waiting for the other initial members to say whether they know this member`,
     )
   }

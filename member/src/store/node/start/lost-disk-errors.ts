@@ -28,6 +28,18 @@ export function awaitingReplacement(
   }
 }
 
+export const REPLACE_LATE_MEMBER =
+  'remove this member from the cluster, add it again, and start it on an empty data directory with -initial-cluster-state existing or the option join'
+
+/** Returns the directory status of an initial member that can no longer prove that it is new. */
+export function startedTooLate({ name, memberId }: Identity): DataDirectoryStatus {
+  return {
+    state: 'AwaitingReplacement',
+    code: 'AWAITING_REPLACEMENT',
+    detail: `member ${name} (${memberId}) has no log, and too many initial members have been removed to confirm that it never had one: unless its data is elsewhere, ${REPLACE_LATE_MEMBER}`,
+  }
+}
+
 /** The directory is the member's own, but in an earlier state. */
 export function olderThanAcknowledged(details: {
   readonly acknowledged: number

@@ -11,14 +11,19 @@ import type { MembershipDocument } from '../../../../../lib/contracts/membership
 import type { FileSystem } from '../../wal/file-system.ts'
 import { type DataDirectory, LockedDirectory } from './data-directory.ts'
 import { stayFenced } from './fenced.ts'
-import { type InitialPeer, type PeerKnowledge, initialPeersOf } from './bootstrap-decision.ts'
+import {
+  type InitialPeer,
+  type PeerKnowledge,
+  initialPeersOf,
+  lacksWitnesses,
+} from './bootstrap-decision.ts'
 import type { MemberHost } from '../host.ts'
 import { type FoundCluster, planJoin } from './join-plan.ts'
 import type { Identity } from '../identity.ts'
 import type { Member } from '../member.ts'
 import type { DataDirectoryStatus } from '../types.ts'
 import type { MembershipSource } from './membership-source.ts'
-import { awaitingReplacement, type LostDiskKind } from './lost-disk-errors.ts'
+import { awaitingReplacement, startedTooLate } from './lost-disk-errors.ts'
 import {
   type Assignment,
   type ConfiguredStart,
@@ -85,6 +90,8 @@ export interface OpenMemberOptions {
   readonly plan: Startable
   readonly locate: Assignment['locate'] | undefined
   readonly queryInitialPeer: (peer: InitialPeer) => Promise<PeerKnowledge | undefined>
+  readonly isTooLate: () => Promise<boolean>
+  readonly onTooLate: () => void
   /** Called when the peer `knownBy` knows this member from another disk. */
   readonly onDiskLost: (knownBy: string) => void
   readonly onRemoved: () => void
@@ -279,11 +286,9 @@ export class Starter {
   /**
    * Asks the other voters about this member, which has no log. Returns undefined if it may start.
    */
-  async #ask(
-    { identity, voters, peerCheck }: Startable,
-    isRestored: boolean,
-  ): Promise<DataDirectoryStatus | undefined> {
+  async #ask(plan: Startable, isRestored: boolean): Promise<DataDirectoryStatus | undefined> {
     const { queryPeers, configured } = this.#options
+    const { identity, voters, peerCheck } = plan
     const others = voters.filter(({ name }) => name !== (configured.discoveredAs ?? identity.name))
     if (others.length === 0) return undefined
     this.#enter('askingPeers')
@@ -298,8 +303,19 @@ export class Starter {
     }
     const needed = quorumOf(voters.length)
     if (peerCheck === 'bestEffort' || answered >= needed) return undefined
+    if (await this.#isTooLate(plan)) return startedTooLate(identity)
     this.#retriesOnTimer = true
     return unanswered(answered, needed)
+  }
+
+  /** A removal is final, so one peer's membership is proof. With discovery, the agent decides. */
+  async #isTooLate({ identity, members }: Startable): Promise<boolean> {
+    const { configured, findClusters } = this.#options
+    const others = initialPeersOf(identity, members)
+    if (others.length === 0 || configured.assignment !== undefined) return false
+    return (await findClusters(others)).some(
+      (found) => found.clusterId === identity.clusterId && lacksWitnesses(others, found.members),
+    )
   }
 
   async #run(locked: LockedDirectory, plan: Startable): Promise<boolean> {
@@ -316,7 +332,10 @@ export class Starter {
         plan,
         locate: configured.assignment?.locate,
         queryInitialPeer: (peer) => this.#queryInitialPeer(plan, peer),
-        onDiskLost: (knownBy) => this.#onDiskLost(knownBy, kind),
+        isTooLate: () => this.#isTooLate(plan),
+        onTooLate: () => this.#onDiskLost(startedTooLate(plan.identity)),
+        onDiskLost: (knownBy) =>
+          this.#onDiskLost(awaitingReplacement(plan.identity, knownBy, kind)),
         onRemoved: () => this.#onRemoved(),
         onFailure: (error) => this.#onFailure(error),
       })
@@ -425,22 +444,19 @@ export class Starter {
     void member.stop(graceMs).catch(onFailure)
   }
 
-  #onDiskLost(knownBy: string, found: LostDiskKind): void {
-    void this.#handleLostDisk(knownBy, found).catch((error: unknown) =>
-      this.#options.onFailure(error),
-    )
+  #onDiskLost(status: DataDirectoryStatus): void {
+    void this.#handleLostDisk(status).catch((error: unknown) => this.#options.onFailure(error))
   }
 
   /**
-   * Handles a lost disk that is reported by a peer which could not be asked at startup. A later
-   * change of the file may restart the member.
+   * Handles a lost disk that a peer reports after startup, or that no peer can rule out any more. A
+   * later change of the file may restart the member.
    */
-  async #handleLostDisk(knownBy: string, found: LostDiskKind): Promise<void> {
+  async #handleLostDisk(status: DataDirectoryStatus): Promise<void> {
     const { membership, onFailure, dataDir, graceMs } = this.#options
     const member = this.#member
     if (member === undefined || this.#isStopped) return
     const { identity } = member
-    const status = awaitingReplacement(identity, knownBy, found)
     this.#isParticipating = false
     if (membership !== undefined) return this.#stopAndPark(member, status)
     this.#member = undefined
