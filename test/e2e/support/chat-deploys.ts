@@ -7,6 +7,23 @@ import { waitFor } from './wait.ts'
 
 export const CHAT = join(import.meta.dirname, '../../../examples/chat')
 export const CHAT_IMAGE = 'raftbase/chat:dev'
+/** This release works until its pod has one of two files, and from then on keeps crashing. */
+export const BAD_CHAT_IMAGE = 'raftbase/chat:bad'
+export const CRASH_FILES = { atStart: 'data/crash-at-start', serving: 'data/crash-serving' }
+const BAD_PROGRAM = `
+  import assert from 'node:assert'
+  import { subscribe } from 'node:diagnostics_channel'
+  import { existsSync } from 'node:fs'
+  const crashOn = (file) => assert(!existsSync(file), 'the release is bad')
+  crashOn('${CRASH_FILES.atStart}')
+  subscribe('tracing:net.server.listen:asyncEnd', ({ server }) => {
+    if (server.address().port === 3000) setInterval(crashOn, 3000, '${CRASH_FILES.serving}').unref()
+  })
+  await import('./server.ts')`
+export const BAD_CHAT_DOCKERFILE = `FROM ${CHAT_IMAGE}
+RUN ${JSON.stringify(['sh', '-c', 'echo "$0" > bad.mjs', BAD_PROGRAM])}
+CMD ["node", "bad.mjs"]
+`
 const USER_PROGRAM = readFileSync(join(import.meta.dirname, 'chat-user.mjs'), 'utf8')
 export const USER_COMMAND = ['node', '--input-type=module', '--eval', USER_PROGRAM]
 export const STATUS_COMMAND = ['node_modules/.bin/raftbase', 'status', '-o', 'json']

@@ -17,6 +17,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runCommand } from '../../support/command.ts'
 import { IS_NIGHTLY } from '../../support/nightly.ts'
+import { BAD_CHAT_DOCKERFILE, BAD_CHAT_IMAGE, CHAT_IMAGE } from './chat-deploys.ts'
 import { printOperator } from './diagnostics.ts'
 import { JOB_QUEUE_DOCKERFILES, JOB_QUEUE_IMAGES } from './job-queue-images.ts'
 import { apply, kubectl } from './kubectl.ts'
@@ -87,7 +88,7 @@ async function prepare(current: boolean, undo: Undo[]): Promise<void> {
   const operators = [operatorImage, nextOperatorImage]
   if (runsAtNight('operator-reinstalled')) operators.push(olderOperatorImage)
   const applications = needsJobQueue() ? Object.values(JOB_QUEUE_IMAGES) : []
-  const chat = needsChat() ? ['raftbase/chat:dev'] : []
+  const chat = needsChat() ? [CHAT_IMAGE, BAD_CHAT_IMAGE] : []
   const previous = runsAtNight('released') ? Object.values(PREVIOUS.images) : []
   const images = [...members, ...operators, ...applications, ...chat, ...previous]
   await loadImages(images, await created)
@@ -113,8 +114,13 @@ async function buildImages(): Promise<void> {
     if (runsAtNight('operator-reinstalled')) await buildOlderOperator()
     if (runsAtNight('released')) await withPreviousSources(buildPreviousImages)
     if (needsJobQueue()) await buildJobQueue()
-    if (needsChat()) await run('make', ['example-image', 'EXAMPLE=chat'], 540_000)
+    if (needsChat()) await buildChat()
   })
+}
+
+async function buildChat(): Promise<void> {
+  await run('make', ['example-image', 'EXAMPLE=chat'], 540_000)
+  await run('docker', ['build', '--tag', BAD_CHAT_IMAGE, '-'], 60_000, BAD_CHAT_DOCKERFILE)
 }
 
 function needsChat(): boolean {
