@@ -29,7 +29,7 @@ export function awaitingReplacement(
 }
 
 export const REPLACE_LATE_MEMBER =
-  'remove this member from the cluster, add it again, and start it on an empty data directory with -initial-cluster-state existing or the option join'
+  'remove this member by its ID, add it again, and start it on an empty data directory with -initial-cluster-state existing or the option join'
 
 /** Returns the directory status of an initial member that can no longer prove that it is new. */
 export function startedTooLate({ name, memberId }: Identity): DataDirectoryStatus {
