@@ -1,6 +1,7 @@
 // Mutants of discovery: each lacks one guard, and names the scenario in which that guard matters.
 
 import type { Mutant } from '../mutant.ts'
+import { ACCIDENT_MUTANTS } from './accident-mutants.ts'
 import { inFile } from './mutant-rows.ts'
 import { SEAT_MUTANTS } from './seat-mutants.ts'
 
@@ -281,7 +282,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'copy-beside-member',
       what: 'a copy starts beside a running member',
-      from: '(member || id < self.id)',
+      from: 'member || id < self.id',
       to: 'id < self.id',
       discovery: 'only one copy of a data directory runs',
       caughtBy: ['member ID'],
@@ -289,15 +290,17 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'copies-start-together',
       what: 'copies start at the same time',
-      from: '(member || id < self.id)',
+      from: 'member || id < self.id',
       to: 'member',
       discovery: 'copies of a directory from before the creation get one seat',
       caughtBy: ['member ID'],
     },
+  ]),
+  ...inFile('leaving.ts', [
     {
       name: 'client-lingers',
       what: 'a client waits like a member before it exits',
-      from: 'if (self.member === undefined) return true',
+      from: "if (self.member === undefined) return 'noMember'",
       to: '',
       discovery: 'a rolling deploy copies the store once for each seat',
       caughtBy: ['liveness'],
@@ -305,7 +308,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'exits-unannounced',
       what: 'a voter exits before the others know why',
-      from: 'if (closedMs < NOTICE_MS) return false',
+      from: "if (closedMs < NOTICE_MS) return 'announcing'",
       to: '',
       discovery: 'a voter that stops on a slow network is replaced at once',
       caughtBy: ['liveness'],
@@ -329,8 +332,8 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'waits-for-ever',
       what: 'a voter waits without a limit',
-      from: 'closedMs >= (',
-      to: '0 >= (',
+      from: 'closedMs >= limitMs',
+      to: 'false',
       discovery: 'the last voter waits for a program, but not beyond its grace period',
       caughtBy: ['liveness'],
     },
@@ -353,7 +356,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'waits-without-majority',
       what: 'a voter waits for a handover without a majority',
-      from: 'if (!hasMajority(ours) && !hasLeader(ours)) return true',
+      from: "if (!hasMajority(ours) && !hasLeader(ours)) return 'noMajority'",
       to: '',
       discovery: 'a voter without a majority stops at once',
       caughtBy: ['liveness'],
@@ -361,15 +364,15 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'learner-exits',
       what: 'a learner exits before its removal',
-      from: 'if (!voters.includes(self.memberId!)) return false',
-      to: 'if (!voters.includes(self.memberId!)) return true',
+      from: "return 'awaitingRemoval'",
+      to: "return 'notNeeded'",
       discovery: 'a learner that is promoted while it stops leaves a majority',
       caughtBy: ['scenario'],
     },
     {
       name: 'no-handover',
       what: 'a voter exits although it has a successor',
-      from: 'successors.length > 0 || ',
+      from: 'hasSuccessor || ',
       to: '',
       discovery: 'a voter that the majority can spare leaves a slow copy before it is killed',
       caughtBy: ['scenario'],
@@ -377,8 +380,8 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'waits-until-killed',
       what: 'a voter that is not needed waits for a slow copy',
-      from: 'if (isDispensable && closedMs >= WAIT_MS_MAX) return true',
-      to: '',
+      from: 'closedMs >= WAIT_MS_MAX',
+      to: 'false',
       discovery: 'a voter that the majority can spare leaves a slow copy before it is killed',
       caughtBy: ['liveness'],
     },
@@ -401,7 +404,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'spare-voter-waits',
       what: 'a voter waits although a majority stays',
-      from: 'if (staying.length >= quorumOf(voters.length)) return true',
+      from: "if (!isNeeded) return 'notNeeded'",
       to: '',
       discovery: 'a voter with a disk restarts at once beside a client without one',
       caughtBy: ['liveness'],
@@ -409,7 +412,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'last-copy-exits',
       what: 'the last voter without a disk exits at once',
-      from: 'if (!self.keepsDisk) return false',
+      from: "if (!self.keepsDisk) return 'awaitingSuccessor'",
       to: '',
       discovery: 'the last voter without a disk waits for a successor that is not listed',
       caughtBy: ['liveness'],
@@ -433,13 +436,14 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'ignores-programs',
       what: 'the last voter exits while programs make calls',
-      from: " && ours.every(({ phase }) => phase === 'closed')",
-      to: '',
+      from: "ours.every(({ phase }) => phase === 'closed')",
+      to: 'true',
       discovery: 'the last voter waits for a program, but not beyond its grace period',
       caughtBy: ['planned change'],
     },
   ]),
   ...SEAT_MUTANTS,
+  ...ACCIDENT_MUTANTS,
   ...inFile('directory.ts', [
     {
       name: 'consent-unsynced',

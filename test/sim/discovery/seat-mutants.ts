@@ -120,8 +120,8 @@ export const SEAT_MUTANTS: readonly Mutant[] = inFile('seats.ts', [
   {
     name: 'oldest-first',
     what: 'the oldest candidate is preferred',
-    from: 'b.startedAtMs - a.startedAtMs',
-    to: 'a.startedAtMs - b.startedAtMs',
+    from: '(b?.startedAtMs ?? 0) - (a?.startedAtMs ?? 0)',
+    to: '(a?.startedAtMs ?? 0) - (b?.startedAtMs ?? 0)',
     discovery: 'a rolling deploy copies the store once for each seat',
     caughtBy: ['scenario'],
   },

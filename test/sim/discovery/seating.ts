@@ -362,7 +362,7 @@ export const SEATING = {
 
   async 'the last voter without a disk waits for a successor that is not listed'(platform) {
     const [voter] = await platform.grow(1, { voterCount: 1, keepsDisk: false, hasLongGrace: true })
-    voter.terminate({ graceMs: 30_000 })
+    voter.terminate({ graceMs: 30_000, cause: 'close' })
     await platform.pass(12_000)
     await platform.grow(1, { create: 'never' })
   },

@@ -43,6 +43,7 @@ interface History {
   readonly lastReport: Report | undefined
   /** The address at which its instance last answered. */
   readonly address: string | undefined
+  readonly hasEnded: boolean
 }
 
 export class SeatHolder {
@@ -146,7 +147,9 @@ export class SeatHolder {
       const report = reports.find((one) => one.name === name)
       const lastReport = report ?? known?.lastReport
       const address = contacts.find((one) => one.report?.name === name)?.address ?? known?.address
-      const hasEnded = !report && contacts.some((one) => one.address === address && isVacated(one))
+      // An address refuses connections only until the platform takes it back.
+      const isGone = contacts.some((one) => one.address === address && isVacated(one))
+      const hasEnded = report === undefined && (isGone || known?.hasEnded === true)
       // A member whose disk is full or hangs still answers heartbeats.
       const isStuck =
         lastReport?.fitness === 'unfit' &&
@@ -160,7 +163,14 @@ export class SeatHolder {
       const activeAtMs = isActive ? nowMs : (known?.activeAtMs ?? nowMs - 1)
       const caughtUpAtMs = isCaughtUp ? nowMs : (known?.caughtUpAtMs ?? nowMs - 1)
       const runningAtMs = lastReport?.phase === 'running' ? nowMs : (known?.runningAtMs ?? nowMs)
-      this.#histories.set(id, { activeAtMs, caughtUpAtMs, runningAtMs, lastReport, address })
+      this.#histories.set(id, {
+        activeAtMs,
+        caughtUpAtMs,
+        runningAtMs,
+        lastReport,
+        address,
+        hasEnded,
+      })
       const times = {
         silentMs: nowMs - activeAtMs,
         behindMs: nowMs - caughtUpAtMs,

@@ -85,24 +85,16 @@ export function planOpenings(seating: Seating): readonly string[] {
   if (waiting.length === 0) return []
   const { wanted, chosen, spares, voters } = targetOf(seating)
   // A voter that has applied the newest membership was alive after the waiting member was added.
-  const sound = voters.filter((voter) => {
+  const areSound = voters.every((voter) => {
     const report = reportOf(seating, voter)
-    const isCurrent = voter.silentMs === 0 && isServing(report) && report!.member!.epoch === epoch
-    return isCurrent && chosen.includes(voter.name)
+    const isCurrent = isServing(report) && report!.member!.epoch === epoch
+    return isCurrent && voter.silentMs === 0 && chosen.includes(voter.name)
   })
-  const isFull = sound.length === voters.length && voters.length === oddAtMost(chosen.length)
-  // If no instance is left to fill the other seats, a new voter has done what it can.
-  const isBest =
-    voters.length % 2 === 1 &&
-    sound.length >= quorumOf(voters.length) &&
-    chosen.every((name) => voters.some((voter) => voter.name === name))
-  if (!isFull && !isBest) return []
+  if (!areSound || voters.length !== oddAtMost(chosen.length)) return []
   const isTurn = !reports.some(({ opening }) => opening === 'opened')
-  const next = (isFull ? seats : sound).find(
-    (one) => one.behindMs === 0 && waiting.includes(one.name),
-  )
+  const next = seats.find(({ name, behindMs }) => waiting.includes(name) && behindMs === 0)
   const isFurther = (name: string): boolean =>
-    isFull && spares.length === wanted && !chosen.includes(name) && !spares.includes(name)
+    spares.length === wanted && !chosen.includes(name) && !spares.includes(name)
   return waiting.filter((name) => (isTurn && name === next?.name) || isFurther(name))
 }
 
