@@ -3,7 +3,7 @@
 // write is lost (F1). Then the leader freezes, and resumes as a follower (F6).
 
 import { afterAll, expect, onTestFailed, test } from 'vitest'
-import { expectAtMostNightly } from '../../support/nightly.ts'
+import { expectAtMostNightly, IS_NIGHTLY } from '../../support/nightly.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { kubectl, watchObject } from '../support/kubectl.ts'
@@ -32,12 +32,13 @@ afterAll(async () => {
   await cluster?.delete()
 })
 
-test.each([
+test.for([
   { how: 'killed', args: ['--grace-period=0', '--force'], shownMsMax: SHOWN_MS_MAX },
   { how: 'deleted', args: [], shownMsMax: TRANSFER_MS_MAX + SHOWN_MS_MAX },
 ])(
   'a leader that is $how gets a successor in time, and returns with its data',
-  async ({ how, args, shownMsMax }) => {
+  async ({ how, args, shownMsMax }, { skip }) => {
+    skip(how === 'deleted' && !IS_NIGHTLY, 'nightly-kind runs this step')
     onTestFailed(() => printDiagnostics(NAMESPACE))
     cluster ??= await RaftCluster.create(NAMESPACE, 'demo', {
       replicas: 3,
@@ -93,6 +94,7 @@ test.each([
 const FROZEN_GAP_MS_MAX = 15_000
 
 test('a leader that freezes gets a successor, and follows it when it resumes', async ({ skip }) => {
+  skip(!IS_NIGHTLY, 'nightly-kind runs this step')
   const reason = await cannotTakeNodes('a leader that freezes', 1)
   skip(reason !== undefined, reason)
   onTestFailed(() => printDiagnostics(NAMESPACE))

@@ -62,7 +62,7 @@ async function runs(one: RaftCluster, version: string): Promise<void> {
   )
 }
 
-test('a version is rolled out and back, one pod after the other', async () => {
+test('a version is rolled out one pod after the other, and at night also back', async () => {
   onTestFailed(() => printDiagnostics(NAMESPACE))
   cluster = await RaftCluster.create(NAMESPACE, 'demo', {
     replicas: 3,
@@ -83,9 +83,11 @@ test('a version is rolled out and back, one pod after the other', async () => {
   const { status } = (await cluster.get())!
   expect(status!.rollbackVersion).toBe(VERSION)
   expect(identities((await cluster.get())!)).toEqual(identities(before))
-  await upgrade(cluster, VERSION)
-  await runs(cluster, VERSION)
-  const { longestGapMs } = await writer.settle('rolled out and back')
+  if (IS_NIGHTLY) {
+    await upgrade(cluster, VERSION)
+    await runs(cluster, VERSION)
+  }
+  const { longestGapMs } = await writer.settle('rolled out')
   expectAtMostNightly('longest gap between writes', longestGapMs, GAP_MS_MAX)
 })
 

@@ -34,7 +34,7 @@ const RUNS = (Object.keys(SCENARIOS) as ScenarioName[]).flatMap((name) =>
   (ARE_SEEDS_CHOSEN ? seeds(1) : (FIXED_SEEDS[name] ?? [1])).map((seed) => [name, seed] as const),
 )
 
-test.for(RUNS)('%s, seed %i', { timeout: 120_000 }, async ([name, seed]) => {
+test.for(RUNS)('%s, seed %i', async ([name, seed]) => {
   const platform = new Platform(seed, LEVEL)
   const failure = await SCENARIOS[name](platform).catch((error: unknown) => error)
   if (platform.trace.isOn) process.stdout.write(`${platform.trace.lines.join('\n')}\n`)

@@ -181,7 +181,7 @@ test.runIf(process.platform === 'linux')(
     expect((await n2.kv.get('a', SLOW)).value).toBe('1')
     const recorded = async () =>
       (await n1.members(SLOW)).flatMap(({ peerUrls }) => peerUrls).toSorted()
-    await expect.poll(recorded, { timeout: 30_000 }).toEqual(moved.map(({ peerUrl }) => peerUrl))
+    await expect.poll(recorded).toEqual(moved.map(({ peerUrl }) => peerUrl))
   },
   180_000,
 )

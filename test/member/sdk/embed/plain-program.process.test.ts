@@ -72,7 +72,7 @@ test('close crashes no loop and no call that is not awaited, but other errors st
   await expect(run(`await cluster.close(); cluster.kv.put('a', 1)`)).rejects.toThrow(
     'SHUTTING_DOWN',
   )
-}, 120_000)
+})
 
 test('RAFTBASE_DATA_DIR applies unless it would hide data, and idle variables are reported', async () => {
   const { cwd, run } = await project()
@@ -110,7 +110,7 @@ test('a build of Next.js does not delete the data of its standalone server', asy
     expect(await run(COUNT, env)).toEqual({ out, warnings: [] })
     rmSync(join(cwd, '.next'), { recursive: true })
   }
-}, 120_000)
+})
 
 test('a cluster of one is reported in production and with join, unless it is meant', async () => {
   const { run, clientUrl } = await project()
@@ -125,7 +125,7 @@ test('a cluster of one is reported in production and with join, unless it is mea
   expect((await run(body, {}, { join: clientUrl })).warnings).toEqual(
     matching(/join has no effect/),
   )
-}, 120_000)
+})
 
 test('a full store is reported with the options that cure it', async () => {
   const { run } = await project()
@@ -136,7 +136,7 @@ test('a full store is reported with the options that cure it', async () => {
     } catch {}`
   const { warnings } = await run(body, {}, { quotaBackendBytes: '4Mi', instance: false })
   expect(warnings).toEqual(matching(/NOSPACE.*quotaBackendBytes/))
-}, 120_000)
+})
 
 test('a second start blames this process, and a failed member names its cause [nightly]', async () => {
   const emitted = vi.spyOn(process, 'emitWarning').mockReturnValue()
@@ -151,7 +151,7 @@ test('a second start blames this process, and a failed member names its cause [n
   await expect(n2!.closed).rejects.toMatchObject({ code: 'MEMBER_REMOVED' })
   await expect(n2!.kv.get('a')).rejects.toThrow('permanently removed')
   expect(emitted.mock.calls.map(([text]) => text)).toEqual(matching(/n2 has stopped.*removed/))
-}, 120_000)
+})
 
 test.each([
   ['3000', {}, [2379, 2380, 8080]],
