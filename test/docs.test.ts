@@ -18,6 +18,7 @@ import { ClusterCounts } from '../operator/src/cluster-counts.ts'
 import { OperatorMetrics, registerOperatorGauges } from '../operator/src/metrics.ts'
 import { ConnectionLimit } from '../member/src/net/listener/connection-limit.ts'
 import { registerExpiry } from '../member/src/server/boot/security.ts'
+import { registerInstanceMetrics } from '../member/src/server/metrics/instance-metrics.ts'
 import { registerRestMetrics } from '../member/src/server/rest/metrics.ts'
 import { listFiles, readDocuments } from './support/architecture/repository.ts'
 import { UNTESTED, PROVEN } from './support/fault-numbers.ts'
@@ -43,6 +44,7 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
     new NodeMetrics(registry).observe({ status: unread, pendingCount: 0, admission: NO_ADMISSION })
   },
   (registry) => void registerCallMetrics(registry, systemClock),
+  (registry) => registerInstanceMetrics(registry, unread),
   (registry) => void new Traffic(registry),
   (registry) => void registerProbeMetrics(registry),
   (registry) => registerBudgetMetrics(registry, new ByteBudget()),
@@ -92,6 +94,7 @@ const METRIC_TABLES = [
   { page: 'metrics.md', name: 'budget metrics', pattern: /^raftbase_budget_/ },
   { page: 'metrics.md', name: 'REST metrics', pattern: /^raftbase_rest_/ },
   { page: 'metrics.md', name: 'operator metrics', pattern: /^raftbase_operator_/ },
+  { page: 'metrics.md', name: 'discovery metrics', pattern: /^raftbase_discovery_/ },
   { page: 'metrics.md', name: 'store metrics', pattern: /./ },
 ]
 

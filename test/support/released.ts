@@ -18,6 +18,7 @@ export const RELEASES = {
   '0.2.0': '8872348c',
   '0.3.0': '8b39898a',
   '0.4.0': '65445972',
+  '0.5.0': 'f7af7130',
 } as const
 
 export interface Released {

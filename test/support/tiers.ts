@@ -31,6 +31,7 @@ export const INTEGRATION = [
  */
 export const ALONE = [
   'test/faults/{disk,restore}.test.ts',
+  'test/member/discovery/deploys.process.test.ts',
   'test/member/sdk/adapters/{limits-and-caches,session}.process.test.ts',
 ]
 export const PACKAGE = ['test/package/**/*.test.ts']

@@ -1,9 +1,12 @@
 // Real processes that find each other by discovery go through the deploys of common platforms.
 
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { WAIT_MS_MAX } from '../../../member/src/server/discovery/leaving.ts'
+import { keepsDisk } from '../../../member/src/server/discovery/volume.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
+import { checkOutRelease } from '../../support/released.ts'
 import { newSecret, Platform } from './platform.ts'
 
 test('instances without disks are replaced one by one and all at once, and no call fails', async () => {
@@ -34,14 +37,52 @@ test('instances without disks are replaced one by one and all at once, and no ca
   expect(existsSync(backup)).toBe(true)
 })
 
+// Only Linux tells which disks are temporary.
+test.runIf(process.platform === 'linux')(
+  'deploys without disks lose nothing when each old instance is killed as soon as a new one opens',
+  { timeout: 900_000 },
+  async () => {
+    const platform = new Platform('/dev/shm')
+    await platform.start(3)
+    for (let deploy = 0; deploy < (IS_NIGHTLY ? 20 : 1); deploy++) {
+      for (const old of platform.running) {
+        await platform.start(1)
+        await platform.kill([old])
+        rmSync(old.dataDir, { recursive: true })
+      }
+    }
+    await platform.voters()
+    await platform.expectNothingLost()
+  },
+)
+
+test('instances form a cluster with those of 0.5.0, replace them, and are rolled back [nightly]', async () => {
+  const release = await checkOutRelease('0.5.0')
+  if (release === undefined) return
+  onTestFinished(() => release.remove())
+  const platform = new Platform()
+  platform.secret = 'your-super-secret-key-change-in-production'
+  const earlier = { library: release.library }
+  await platform.start([earlier, earlier, {}])
+  for (const options of [{}, earlier]) {
+    for (const old of await platform.voters()) {
+      await platform.start([options])
+      await platform.stop([old])
+    }
+  }
+  await platform.voters()
+  await platform.expectNothingNoticed()
+})
+
 test('of five instances three vote, and seats are refilled after a crash and a scale-down [nightly]', async () => {
   const platform = new Platform()
   await platform.start(5)
   const [crashed] = await platform.voters()
   await using client = platform.connect()
+  const other = keepsDisk(platform.folder) ? 'client' : 'member'
   await expect
     .poll(async () => (await client.instances()).map(({ kind }) => kind).toSorted())
-    .toEqual(['client', 'client', 'member', 'member', 'member'])
+    .toEqual([other, other, 'member', 'member', 'member'])
   await platform.kill([crashed!])
   const voters = await platform.voters()
   const [returned] = await platform.start([{ dataDir: crashed!.dataDir }])
@@ -56,7 +97,7 @@ test('instances on one volume restart at other addresses, and the voters’ data
   await platform.start([shared, shared, shared, shared])
   await platform.voters()
   expect(platform.output).toContain('several instances keep their data in')
-  await platform.stop(platform.running)
+  await platform.stopAll()
   const restarted = await platform.start([shared, shared, shared])
   await platform.voters()
   await platform.expectNothingNoticed()

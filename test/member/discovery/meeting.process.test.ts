@@ -1,7 +1,7 @@
 // Instances meet data of earlier releases, strangers and mistakes, and say what they wait for.
 
 import { once } from 'node:events'
-import { cpSync } from 'node:fs'
+import { cpSync, existsSync } from 'node:fs'
 import { get } from 'node:https'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -22,7 +22,7 @@ async function loneSettings(dataDir: string) {
   return { dataDir, clientUrl, peerUrl, apiAddr }
 }
 
-test('a single instance of 0.4.0 grows to three, and another one is never merged with it', async () => {
+test('a single instance of 0.4.0 grows to three, and another one does not open beside them', async () => {
   const release = await checkOutRelease('0.4.0')
   if (release === undefined) return
   onTestFinished(() => release.remove())
@@ -45,9 +45,11 @@ test('a single instance of 0.4.0 grows to three, and another one is never merged
   await platform.expectNothingNoticed()
   await expect(startMember(await loneSettings(dataDir))).rejects.toThrow('uses discovery')
 
-  const [twin] = await platform.start([{ dataDir: twinDir, host: first!.host }])
-  for (const one of platform.running) await warns(platform, one, '2 separate clusters')
-  expect((await client.kv.get(`count/${twin!.child.pid}`)).value).toBeUndefined()
+  const [twin] = platform.launch([{ dataDir: twinDir, host: first!.host }])
+  await warns(platform, twin, 'does not belong to the cluster')
+  await platform.start(1)
+  expect(twin!.acknowledged).toBe(0)
+  expect(existsSync(join(twinDir, 'member.json'))).toBe(true)
 })
 
 test('instances wait, and say once that they are too few or have different secrets', async () => {

@@ -28,12 +28,15 @@ interface InstanceOptions {
   /** The program closes the cluster, calls `process.exit`, or has no signal handler. */
   readonly manner?: 'close' | 'exit' | 'unhandled'
   readonly environment?: NodeJS.ProcessEnv
+  /** The file with another release of the library. */
+  readonly library?: string
 }
 
 export interface Instance {
   readonly host: string
   readonly dataDir: string
   readonly child: ChildProcess
+  readonly manner: InstanceOptions['manner']
   readonly exited: Promise<unknown[]>
   readonly failures: string[]
   acknowledged: number
@@ -45,11 +48,12 @@ export const newSecret = (): string => randomBytes(32).toString('hex')
 
 export class Platform {
   secret = newSecret()
-  readonly folder = mkdtempSync(join(tmpdir(), 'raftbase-platform-'))
+  readonly folder: string
   readonly all: Instance[] = []
   readonly #subnet = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`
 
-  constructor() {
+  constructor(parent = tmpdir()) {
+    this.folder = mkdtempSync(join(parent, 'raftbase-platform-'))
     onTestFinished(async () => {
       await this.kill(this.running)
       rmSync(this.folder, { recursive: true, force: true })
@@ -93,7 +97,19 @@ export class Platform {
 
   async stop(instances: readonly Instance[]): Promise<void> {
     for (const { child } of instances) child.kill('SIGTERM')
-    for (const { exited } of instances) assert.deepEqual(await exited, [0, null], this.output)
+    for (const { exited, manner } of instances) {
+      const expected = manner === 'unhandled' ? [null, 'SIGTERM'] : [0, null]
+      assert.deepEqual(await exited, expected, this.output)
+    }
+  }
+
+  /** Stops all instances. Where the directories count as temporary, the last copies need a kill. */
+  async stopAll(): Promise<void> {
+    for (const { child } of this.running) child.kill('SIGTERM')
+    await this.until('the stop', () =>
+      this.running.every(({ stderr }) => stderr.includes('this process stays')),
+    )
+    await this.kill(this.running)
   }
 
   async kill(instances: readonly Instance[]): Promise<void> {
@@ -149,14 +165,26 @@ export class Platform {
   }
 
   #spawn(host: string, options: InstanceOptions): Instance {
-    const { dataDir = join(this.folder, host), manner = 'close', environment } = options
+    const {
+      dataDir = join(this.folder, host),
+      manner = 'close',
+      library = LIBRARY,
+      environment,
+    } = options
     const own = { RAFTBASE_LISTEN_HOST: host, RAFTBASE_DATA_DIR: dataDir, ...environment }
     const { NODE_OPTIONS, NODE_COMPILE_CACHE, LOG } = process.env
     const program = join(import.meta.dirname, 'instance-program.ts')
     const env = { NODE_OPTIONS, NODE_COMPILE_CACHE, LOG, ...this.environment, ...own }
-    const child = spawn(process.execPath, [program, LIBRARY, manner], { cwd: this.folder, env })
+    const child = spawn(process.execPath, [program, library, manner], { cwd: this.folder, env })
     const counts = { acknowledged: 0, watched: 0, failures: [], stderr: '' }
-    const instance: Instance = { host, dataDir, child, exited: once(child, 'close'), ...counts }
+    const instance: Instance = {
+      host,
+      dataDir,
+      manner,
+      child,
+      exited: once(child, 'close'),
+      ...counts,
+    }
     child.stderr.on('data', (text) => (instance.stderr += String(text)))
     createInterface(child.stdout).on('line', (line) => {
       const [kind, value] = line.split(' ')

@@ -42,8 +42,8 @@ export const ACCIDENT_MUTANTS: readonly Mutant[] = [
     {
       name: 'opens-uncopied',
       what: 'a spare opens before it has the store',
-      from: ' && behindMs === 0)',
-      to: ')',
+      from: 'one.behindMs === 0',
+      to: 'true',
       discovery: 'an instance that gets no copy says so, and opens after a minute',
       caughtBy: ['scenario'],
     },

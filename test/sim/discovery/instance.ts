@@ -56,6 +56,12 @@ export interface InstanceSettings {
   readonly startMs?: number
 }
 
+interface StopOptions {
+  readonly lingerMs?: number
+  readonly graceMs?: number
+  readonly cause?: StopCause
+}
+
 /** What instances and their programs need from the platform. */
 export interface Host {
   readonly world: World
@@ -171,7 +177,7 @@ export class Instance {
   }
 
   /** Stops the program, which goes on for `lingerMs`, and sends SIGKILL after `graceMs`. */
-  terminate({ lingerMs = 0, graceMs = 10_000, cause = 'signal' as StopCause } = {}): void {
+  terminate({ lingerMs = 0, graceMs = 10_000, cause = 'signal' }: StopOptions = {}): void {
     const { life } = this
     const { world, trace, rules } = this.#platform
     if (life === undefined || life.closesAtMs !== undefined) return

@@ -391,7 +391,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
       from: ' || (isShrinking && running.length > 0)',
       to: '',
       discovery: 'the number of voters rises and falls with the setting',
-      caughtBy: ['planned change'],
+      caughtBy: ['planned change', 'liveness'],
     },
     {
       name: 'short-shrink',
@@ -571,7 +571,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'recovers-unasked',
       what: 'an instance recovers by itself',
-      from: 'this.#problems.update(problems)',
+      from: 'if (this.#opening.state !== self.opening) this.#wake()',
       to: "if (problems[0]?.kind === 'noMajority') this.recover(cluster).catch(() => {})",
       discovery: 'a lost majority waits for a person, and late voters join the recovery',
       caughtBy: ['recovery'],

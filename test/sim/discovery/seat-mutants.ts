@@ -42,8 +42,8 @@ export const SEAT_MUTANTS: readonly Mutant[] = inFile('seats.ts', [
     what: 'an even number of voters stays',
     from: '(isEven || voters.length > wanted)',
     to: 'voters.length > wanted',
-    discovery: 'deploys of two instances fail no write',
-    caughtBy: ['planned change'],
+    discovery: 'an instance that has lost seats recently still takes a handover',
+    caughtBy: ['liveness'],
   },
   {
     name: 'never-shrinks',

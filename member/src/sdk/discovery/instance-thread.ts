@@ -4,7 +4,7 @@
 import type { Worker } from 'node:worker_threads'
 import { pause, systemClock, systemTimers, type TimerHandle } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
-import { HANDOVER_MS_MAX } from '../../server/discovery/decide.ts'
+import { HANDOVER_MS_MAX } from '../../server/discovery/leaving.ts'
 import type { Phase, StopCause } from '../../server/discovery/report.ts'
 import { startThread } from '../../server/start-thread.ts'
 import { beforeProcessEnd, sharedCell } from '../embed/process/process-end.ts'
@@ -53,7 +53,8 @@ export class InstanceThread {
     this.#start()
     this.#removeHooks = beforeProcessEnd({
       signalled: ({ isHandled }) => {
-        this.#enter('stopping', 'signal')
+        // `node --watch` never kills a process, and starts the next with the same directory.
+        this.#enter('stopping', process.env['WATCH_REPORT_DEPENDENCIES'] ? 'close' : 'signal')
         if (isHandled) listener.signalled()
       },
       stop: () => listener.leave().then(() => this.#ending),

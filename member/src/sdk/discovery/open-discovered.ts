@@ -46,6 +46,10 @@ export async function openDiscovered(
   const config = configOf(withEnvironment(settings, warner(given), Object.values(VARIABLES)))
   const logger = given ?? (settings.logLevel && createLogger({ level: config.logLevel }))
   if (!seating.votes) {
+    if (config.listenMetrics.length > 0 || seating.listenMetrics?.length) {
+      const message = `with ${VARIABLES.vote}=false, this program opens no port, so listenMetricsUrls has no effect: remove one of the two`
+      warner(logger)('noProbes', message)
+    }
     const channel = locatingChannel(discovery, account, warner(logger))
     channel.start()
     return whenServed(new OpenedClient(channel.rpc, channel.access, { logger }), channel, signal)

@@ -22,8 +22,6 @@ const STABLE_MS = 1000
 /** An older answer, such as one from before a pause, is no basis for creating a cluster. */
 const FRESH_MS = 1000
 
-export { HANDOVER_MS_MAX } from './leaving.ts'
-
 export type CreatePolicy = 'majority' | 'alone' | 'never'
 
 export interface Observation extends Surroundings {

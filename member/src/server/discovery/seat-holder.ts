@@ -54,6 +54,7 @@ export class SeatHolder {
   #histories = new Map<MemberId, History>()
   #drainingSinceMs: number | undefined
   #isDrained = false
+  #latestToOpen: string | undefined
   #retiring: MemberId | undefined
   /** This is Infinity while a change is in progress. */
   #nextChangeAtMs = 0
@@ -79,6 +80,9 @@ export class SeatHolder {
     const usable = reports.filter((report) => !spent.includes(report))
     const seating = { leader: memberId, epoch: status.membershipEpoch, seats, reports: usable }
     if (isLeader && !isLeaving) this.#lead(planSeats(seating), status)
+    const mayOpen = isLeader ? planOpenings(seating, this.#latestToOpen) : []
+    this.#latestToOpen =
+      seats.find(({ name }) => mayOpen.includes(name))?.name ?? this.#latestToOpen
     const { voters } = stateMachine.confState
     const isVoter = voters.includes(memberId)
     const orders = reports.find((report) => report.memberId === leader)?.member?.orders
@@ -94,9 +98,7 @@ export class SeatHolder {
         id && (stateMachine.removed.has(id) || (id === memberId && member.isRemoved)) ? id : [],
       ),
       position: { term: status.lastLogTerm, index: status.lastIndex, revision: status.revision },
-      orders: isLeader
-        ? { ...this.#orders(status, spent), mayOpen: planOpenings(seating) }
-        : undefined,
+      orders: isLeader ? { ...this.#orders(status, spent), mayOpen } : undefined,
     }
   }
 

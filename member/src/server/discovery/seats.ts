@@ -77,9 +77,10 @@ export function planSeats(seating: Seating): SeatChange | undefined {
 
 /**
  * Returns the names of the waiting instances that may open (opening.ts). Members open one at a time,
- * so that a platform which answers each with a kill takes one voter at a time.
+ * so that a platform which answers each with a kill takes one voter at a time. `latest` is the member
+ * that last had its turn, and may be opening right now.
  */
-export function planOpenings(seating: Seating): readonly string[] {
+export function planOpenings(seating: Seating, latest: string | undefined): readonly string[] {
   const { seats, reports, epoch } = seating
   const waiting = reports.flatMap(({ opening, name }) => (opening === 'waiting' ? name : []))
   if (waiting.length === 0) return []
@@ -92,7 +93,8 @@ export function planOpenings(seating: Seating): readonly string[] {
   })
   if (!areSound || voters.length !== oddAtMost(chosen.length)) return []
   const isTurn = !reports.some(({ opening }) => opening === 'opened')
-  const next = seats.find(({ name, behindMs }) => waiting.includes(name) && behindMs === 0)
+  const queue = seats.filter(({ name }) => waiting.includes(name))
+  const next = queue.find(({ name }) => name === latest) ?? queue.find((one) => one.behindMs === 0)
   const isFurther = (name: string): boolean =>
     spares.length === wanted && !chosen.includes(name) && !spares.includes(name)
   return waiting.filter((name) => (isTurn && name === next?.name) || isFurther(name))
