@@ -48,9 +48,11 @@ export class ChatChecks {
   async after(change: 'planned' | 'outage'): Promise<void> {
     await waitFor({ what: 'three healthy voters', ...WAIT }, async () => {
       const { members } = JSON.parse(await this.#probes.status()) as {
-        members: { health: string }[]
+        members: { role: string; health: string }[]
       }
-      return members.map(({ health }) => health).join() === 'ok,ok,ok' || { notYet: members }
+      // Further instances may keep spare copies as learners.
+      const voters = members.filter(({ role }) => role !== 'learner')
+      return voters.map(({ health }) => health).join() === 'ok,ok,ok' || { notYet: members }
     })
     const before = (await this.#responses()).length
     const responses = await waitFor({ what: 'a request with each session', ...WAIT }, async () => {
