@@ -192,6 +192,16 @@ export const ACCIDENTS = {
     await expectIntact(platform)
   },
 
+  async 'a job does not get the only copy while all instances restart'(platform) {
+    const all = await platform.grow(3, NO_DISKS)
+    const job = addUnlisted(platform, 1)
+    await ready(platform, job)
+    await platform.stop(all, 10_001)
+    platform.destroy(...job)
+    for (const instance of all) instance.start()
+    await expectIntact(platform)
+  },
+
   async 'an instance with the data of another cluster does not open, and hinders nobody'(platform) {
     const [foreign] = await platform.grow(1, { voterCount: 1 })
     await platform.stop([foreign])
@@ -220,7 +230,11 @@ export const ACCIDENTS = {
     await platform.pass(6000)
     platform.lists = undefined
     await platform.pass(3000)
-    platform.expect('one runs', copies.filter(({ member }) => member).length === 1)
+    const open = copies.filter(({ isOpen }) => isOpen)
+    platform.expect('one opens', open.length === 1)
+    platform.destroy(...open)
+    await platform.pass(6000)
+    platform.expect('no outdated copy starts', !copies.some(({ member }) => member))
   },
 
   async 'an instance joins once DNS stops listing another application'(platform) {

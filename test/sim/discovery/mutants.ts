@@ -312,6 +312,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
       to: '',
       discovery: 'a voter that stops on a slow network is replaced at once',
       caughtBy: ['liveness'],
+      seedsMax: 15,
     },
     {
       name: 'waits-for-unfit',

@@ -30,6 +30,8 @@ export interface FoundData extends Surroundings {
 export type Hold =
   /** `rival` is an instance of the cluster that has this name. */
   | { readonly type: 'foreign'; readonly rival: Report }
+  /** `rival` has run a member from the same data, so this copy is outdated for good. */
+  | { readonly type: 'copy'; readonly rival: Report }
   /** Such a cluster, or another copy of the data, may yet appear. */
   | { readonly type: 'searching' }
 
@@ -37,7 +39,10 @@ export type Hold =
 export function holdOf(found: FoundData): Hold | undefined {
   const { self, contacts, isImported } = found
   const others = reportsOf(contacts).filter(({ id }) => id !== self.id)
-  if (inCluster(others, self.cluster).some(({ name }) => name !== self.name)) return undefined
+  const ours = inCluster(others, self.cluster)
+  const twin = ours.find(({ name, isHeldBack }) => name === self.name && !isHeldBack)
+  if (isImported && twin !== undefined) return { type: 'copy', rival: twin }
+  if (ours.some(({ name }) => name !== self.name)) return undefined
   const listed = reportsOf(contacts.filter(({ isListed }) => isListed))
   const rival = others
     .filter(({ cluster }) => cluster !== self.cluster && !self.predecessors.includes(cluster!))
@@ -45,9 +50,7 @@ export function holdOf(found: FoundData): Hold | undefined {
     .find((one) => (isImported ? (one.memberId ?? one.founding) : isServing(one)))
   if (rival !== undefined) return { type: 'foreign', rival }
   if (!isImported) return undefined
-  const isSecond = others.some(({ id, memberId, isHeldBack }) =>
-    isHeldBack ? id < self.id : memberId === self.memberId,
-  )
+  const isSecond = others.some(({ id, isHeldBack }) => isHeldBack && id < self.id)
   const isSearching = !found.isSurveyed || found.ageMs < searchMs(found)
   return isSecond || isSearching ? { type: 'searching' } : undefined
 }

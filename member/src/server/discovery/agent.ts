@@ -71,6 +71,7 @@ export class Agent {
   #phase: Phase = 'running'
   #closedAtMs: number | undefined
   #cause: StopCause = 'close'
+  #hold: Hold | undefined
   #leaving: LeaveReason | undefined
   #standbyAtMs = -Infinity
   #viewSinceMs = 0
@@ -185,6 +186,7 @@ export class Agent {
     const facts = { ...this.#survey.surroundings, create }
     const draft = this.#observe(facts.contacts)
     const hold = this.#holdOf(draft, facts)
+    this.#hold = hold
     const view = viewOf({ ...facts, self: draft })
     const self = this.#publish({ ...draft, view, isHeldBack: hold !== undefined })
     const { isOpen } = this.#inform(self, facts, hold)
@@ -205,6 +207,7 @@ export class Agent {
 
   #holdOf(self: Report, surroundings: Surroundings): Hold | undefined {
     if (self.memberId === undefined || this.#startedBy !== undefined) return undefined
+    if (this.#hold?.type === 'copy') return this.#hold
     const { directory, create, clock } = this.#options
     const isImported = directory.record!.isImported === true
     const ageMs = clock.monotonicMs() - this.#begunAtMs

@@ -74,7 +74,8 @@ export class Opening {
     if (this.state === 'opened' && elapsedMs >= OPENED_MS) this.state = undefined
     if (this.state !== 'waiting') return []
     this.#updatedAtMs = nowMs
-    if (!arrival.isServed || arrival.self.phase !== 'running') return []
+    const { isServed, self } = arrival
+    if (!isServed || self.isHeldBack || self.phase !== 'running') return []
     const wait = waitOf(arrival)
     if (wait === undefined) {
       this.state = this.#waitedMs.size > 0 ? 'opened' : undefined

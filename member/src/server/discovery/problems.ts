@@ -71,13 +71,17 @@ export function problemsOf(situation: Situation): readonly Problem[] {
 export function holdProblems(situation: Situation, hold: Hold, path: string): readonly Problem[] {
   const remedy = `If it came with the image, add the data directory to .dockerignore and build again`
   if (hold.type === 'searching') {
-    const message = `${path} has data that was restored or written without discovery, and this instance waits for RAFTBASE_DISCOVER to list it and for all listed instances to answer, in case they have a cluster. ${remedy}`
+    const message = `${path} has data that was restored or written without discovery, and this instance waits for RAFTBASE_DISCOVER to list it and for all listed instances to answer, in case they have a cluster. ${remedy}. To use this data, start all listed instances and let the name list them before they are ready, or put the directory on a volume`
     return [
       { kind: 'importedData', afterMs: SOON_MS, message },
       ...networkProblems(situation, SOON_MS),
     ]
   }
   const { cluster, program } = hold.rival
+  if (hold.type === 'copy') {
+    const message = `this instance does not open, because ${program} has started from a copy of the data in ${path}. ${remedy}. Otherwise empty this directory and restart, and restore a snapshot into one instance only`
+    return [{ kind: 'copiedData', afterMs: 0, message }]
+  }
   const message = `this instance does not open, because the data in ${path} does not belong to the cluster ${cluster}, which runs under this name on ${program}. ${remedy}. Otherwise move the directory away and restart to join that cluster, or stop all of that cluster's instances to use this data instead`
   return [{ kind: 'foreignData', afterMs: 0, message }]
 }

@@ -151,11 +151,12 @@ function moveSeat(
     // A dead voter goes first, so that the majority does not depend on its successor meanwhile.
     if (ready.length > 0 && leaving.every(isSilent)) return retire(seating, leaving)
     // The majority would end with these voters, so the cluster shrinks to those that stay.
-    const stayingCount = voters.length - leaving.length
-    const isDoomed =
-      ready.length === 0 && stayingCount > 0 && stayingCount < quorumOf(voters.length)
+    const staying = voters.filter((voter) => !leaving.includes(voter))
+    const isDoomed = ready.length === 0 && staying.length < quorumOf(voters.length)
+    // A job that became a voter as a last resort must not get the only copy.
+    const hasHeir = staying.some(({ lastReport }) => lastReport?.isListed !== false)
     const isDue = leaving.every((seat) => isSilent(seat) || seat.stoppingMs >= SIGNALS_MS)
-    if (isDoomed && isDue) return retire(seating, leaving)
+    if (isDoomed && isDue && hasHeir) return retire(seating, leaving)
   }
   // A cluster grows by two voters at once, because an even number tolerates no more failures.
   const count = leaving.length > 0 || isEven ? 1 : 2
@@ -166,7 +167,9 @@ function moveSeat(
 /** Returns the names of the instances that may run a member, with the best first. */
 function rankInstances(seating: Seating): readonly string[] {
   const { seats, reports, leader } = seating
-  const isHandover = seats.some((seat) => isHandingOver(seating, seat))
+  const isHandover = seats.some(
+    (seat) => isHandingOver(seating, seat) || (seat.isVoter && seat.hasEnded && isDiskless(seat)),
+  )
   const candidates = reports
     .filter(({ name, memberId }) => !memberId && !seats.some((seat) => seat.name === name))
     .filter(({ phase }) => phase === 'running')
