@@ -18,6 +18,9 @@ export interface Ancestor {
 const ANCESTORS_MAX = 16
 const SHELL = /^(?:\S*\/)?(?:a|ba|da|k|z)?sh(?: |$)/
 const PACKAGE_MANAGER = /^(?:\S*node )?(?:\S*\/)?(npm|pnpm|yarn)(?:-[\d.]+)?(?:\.[cm]?js)?(?: |$)/
+const NODE_RUN = /^\S*(node --run)[ =]/
+/** These pass a signal on and wait, so it matters only what has started them. */
+const FORWARDER = /^\S*node \S*\/(?:tsx|cross-env)[ /]/
 /** A container ends as soon as the child of one of these does. */
 const CONTAINER_INIT = /^(?:\S*\/)?(?:tini|docker-init|dumb-init|podman-init|catatonit)\b/
 /** These send their signal to every process of a service. */
@@ -31,11 +34,12 @@ export function lostSignalWarning(): string | undefined {
   return `this program was started through ${launcher}, so a stop kills it before it can act on SIGTERM and hand its data over: start Node.js directly, as in CMD ["node", "main.js"], or with "exec node main.js" in a shell script`
 }
 
-/** Names the launcher that does not pass SIGTERM on and wait. `ancestors` begins with the parent. */
+/** Names the launcher that does not pass SIGTERM on and wait. `all` begins with the parent. */
 export function signalBlocker(
-  ancestors: readonly Ancestor[],
+  all: readonly Ancestor[],
   { hasTerminal }: { readonly hasTerminal: boolean },
 ): string | undefined {
+  const ancestors = all.filter(({ command }) => !FORWARDER.test(command))
   const starter = ancestors.find((one) => !isPlainShell(one) && managerOf(one) === undefined)
   const launchers = ancestors.slice(0, starter && ancestors.indexOf(starter))
   // npm passes the signal to its child and waits, which is enough if no shell is in between.
@@ -52,7 +56,7 @@ function isPlainShell({ command, handlesSigterm }: Ancestor): boolean {
 }
 
 function managerOf({ command }: Ancestor): string | undefined {
-  return PACKAGE_MANAGER.exec(command)?.[1]
+  return (PACKAGE_MANAGER.exec(command) ?? NODE_RUN.exec(command))?.[1]
 }
 
 function readAncestors(): Ancestor[] {
