@@ -57,6 +57,7 @@ test('a lost majority is recovered from the survivor, and a late voter sets its 
   const fourth = keepsDisk(platform.folder) ? 'client' : 'learner'
   expect(roles.toSorted()).toEqual([fourth, 'follower', 'follower', 'leader'].toSorted())
   expect(before).toMatchObject({ faultTolerance: 1, versions: { [VERSION]: 4 }, problems: [] })
+  expect(before.members.filter(({ health }: { health: string }) => health !== 'ok')).toEqual([])
   expect(await fail(platform, 'recover --yes')).toContain('has a leader')
   // A leader has every acknowledged write, whereas a follower may lack the last ones.
   const { member } = before.instances[platform.all.indexOf(survivor!)]

@@ -3,6 +3,7 @@
 
 import { reasonOf } from '../../../../../lib/net/connection-reason.ts'
 import { printError } from '../../../../../lib/process/terminal.ts'
+import { CAUGHT_UP_ENTRIES } from '../../../../../lib/health.ts'
 import {
   ABSENT_INITIAL_MEMBER_RISK,
   isAbsentInitialMember,
@@ -85,7 +86,7 @@ async function statusWithInstances(
   const problems = [...instances.problems, ...warnings]
   let members: readonly MemberRow[] = []
   try {
-    if (endpoints.length > 0) members = await readRows(client)
+    if (endpoints.length > 0) members = (await readRows(client)).map(withHealthOfSpare)
   } catch (error) {
     if (isAuthRefusal(error)) throw error
     problems.push(`the members are not shown, because none responds: ${reasonOf(error)}`)
@@ -98,6 +99,12 @@ async function statusWithInstances(
     .filter(Boolean)
     .join('\n')
   return { json: { cluster, ...summary, instances: rows, members, problems }, text }
+}
+
+/** With discovery, a learner that has caught up is a spare, which is not meant to serve. */
+function withHealthOfSpare(row: MemberRow): MemberRow {
+  const isSpare = row.reason === 'learner' && row.applied! > 0 && row.lag! <= CAUGHT_UP_ENTRIES
+  return isSpare ? { ...row, health: 'ok', reason: null } : row
 }
 
 /** Rejects if no endpoint responds. Any other member may be unreachable. */
@@ -116,8 +123,8 @@ async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
   )
   if (results.every(({ status }) => status !== undefined)) return describeMembers(results)
   // The given endpoints may reach members whose advertised URLs do not work, for example through a
-  // tunnel, or before they have published any.
-  const advertised = new Set(nodes.flatMap(({ apiUrls }) => apiUrls))
+  // tunnel, before they have published any, or after their addresses were swapped.
+  const advertised = new Set(results.flatMap((one) => (one.hasMoved ? [] : one.node.apiUrls)))
   const endpoints = cluster.endpoints.filter((url) => !advertised.has(url))
   const typed = await fetchEndpointStatuses({ endpoints, members: cluster.members })
   const found = results.map(
@@ -156,6 +163,8 @@ async function fetchEndpointStatuses({
 interface StatusResult {
   readonly status: Status | undefined
   readonly reason: string | undefined
+  /** True if another member responds at this one's URL. */
+  readonly hasMoved?: boolean
 }
 
 /**
@@ -164,16 +173,18 @@ interface StatusResult {
  */
 async function fetchStatus(client: MemberClient, node: Node): Promise<StatusResult> {
   let reason = 'has not published its API address'
+  let hasMoved = false
   for (const url of node.apiUrls) {
     try {
       const status = await client.status(url)
       if (status.memberId === node.id) return { status, reason: undefined }
       reason = `${url} belongs to another member`
+      hasMoved = true
     } catch (error) {
       reason = `${url}: ${reasonOf(error)}`
     }
   }
-  return { status: undefined, reason }
+  return { status: undefined, reason, hasMoved }
 }
 
 /** Combines the endpoint's entry for each member with that member's own status. */
