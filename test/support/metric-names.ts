@@ -3,7 +3,7 @@
 /** The allowed suffixes. Counters also end in `_total`: `raftbase_wal_written_bytes_total`. */
 const UNITS =
   'seconds|bytes|ratio|info|total|bool|index|term|revision|entries|requests|connections|messages|members|peers|keys|' +
-  'files|segments|batches|reads|watchers|leases|snapshots|records'
+  'files|segments|batches|reads|watchers|leases|snapshots|records|instances'
 
 /** The standard process metrics that Prometheus dashboards expect. They keep their names. */
 const STANDARD_NAMES: readonly string[] = [

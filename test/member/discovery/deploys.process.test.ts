@@ -51,7 +51,7 @@ test.runIf(process.platform === 'linux')(
         rmSync(old.dataDir, { recursive: true })
       }
     }
-    await platform.voters()
+    expect(await platform.voters()).toEqual(platform.running)
     await platform.expectNothingLost()
   },
 )
@@ -70,7 +70,7 @@ test('instances form a cluster with those of 0.5.0, replace them, and are rolled
       await platform.stop([old])
     }
   }
-  await platform.voters()
+  expect(await platform.voters()).toEqual(platform.running)
   await platform.expectNothingNoticed()
 })
 

@@ -55,7 +55,9 @@ test('a single instance of 0.4.0 grows to three, and another one does not open b
 test('instances wait, and say once that they are too few or have different secrets', async () => {
   const platform = new Platform()
   const [lone] = platform.launch([{ manner: 'unhandled' }])
-  const [stranger] = platform.launch([{ environment: { RAFTBASE_SECRET: newSecret() } }])
+  const [stranger] = platform.launch([
+    { manner: 'unhandled', environment: { RAFTBASE_SECRET: newSecret() } },
+  ])
   await warns(platform, lone, 'a new cluster needs 2 instances')
   await warns(platform, stranger, 'has another secret')
   await platform.stop(platform.running)

@@ -27,7 +27,7 @@ test('an instance is alive while it waits, and ready while its cluster serves', 
   expect(await one.get('metrics')).toMatch(/process_open_fds \d[^]*discovery_ready 0/)
   await platform.kill([first!])
   const [voter, ...others] = await platform.start([one, {}, {}])
-  await one.until('metrics', /^raftbase_discovery_fault_tolerance 1$/m)
+  await one.until('metrics', /^raftbase_discovery_fault_tolerance_members 1$/m)
   expect(await one.get('readyz')).toBe('200 ok')
   const metrics = await one.get('metrics')
   expect(metrics).toContain('etcd_server_has_leader 1')

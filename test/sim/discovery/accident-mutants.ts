@@ -50,7 +50,7 @@ export const ACCIDENT_MUTANTS: readonly Mutant[] = [
     {
       name: 'ended-stays',
       what: 'a killed voter without a disk keeps its seat',
-      from: 'seat.hasEnded',
+      from: 'seat.silentMs > 0 && seat.hasEnded',
       to: 'false',
       discovery: 'a killed voter is replaced at once, even if its successor dies too',
       caughtBy: ['liveness'],

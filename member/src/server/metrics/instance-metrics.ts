@@ -13,22 +13,26 @@ export interface InstanceStatus {
 
 export function registerInstanceMetrics(registry: Registry, read: () => InstanceStatus): void {
   registry.gaugeFrom(
-    { name: 'raftbase_discovery_ready', help: '1 if the instance is ready, and otherwise 0.' },
+    { name: 'raftbase_discovery_ready_bool', help: '1 if the instance is ready, and otherwise 0.' },
     () => Number(read().ready),
   )
   registry.gaugeFrom(
     {
-      name: 'raftbase_discovery_role',
+      name: 'raftbase_discovery_role_bool',
       help: '1 for the role of this instance: leader, follower, learner or client.',
       labelNames: ['role'],
     },
     () => ROLES.map((role) => ({ labels: [role], value: Number(read().role === role) })),
   )
   for (const [name, field, help] of [
-    ['raftbase_discovery_voters', 'voters', 'Voters of the cluster, whether or not they run.'],
-    ['raftbase_discovery_serving_voters', 'servingVoters', 'Voters that answer and serve calls.'],
     [
-      'raftbase_discovery_fault_tolerance',
+      'raftbase_discovery_voting_members',
+      'voters',
+      'Voters of the cluster, whether or not they run.',
+    ],
+    ['raftbase_discovery_serving_members', 'servingVoters', 'Voters that answer and serve calls.'],
+    [
+      'raftbase_discovery_fault_tolerance_members',
       'faultTolerance',
       'Voters that may fail at once without stopping the cluster.',
     ],
