@@ -35,6 +35,7 @@ spec:
       containers:
         - name: chat
           image: raftbase/chat:dev
+          imagePullPolicy: Never # Remove this line for an image from a registry.
           env:
             - { name: RAFTBASE_DISCOVER, value: chat-instances }
           envFrom:

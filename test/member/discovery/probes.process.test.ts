@@ -24,7 +24,7 @@ test('an instance is alive while it waits, and ready while its cluster serves', 
   await one.until('livez', /^200 ok$/)
   expect(await one.get('startupz')).toBe('200 ok')
   expect(await one.get('readyz')).toMatch(/^503.*opening/)
-  expect(await one.get('metrics')).toMatch(/process_open_fds \d[^]*discovery_ready 0/)
+  expect(await one.get('metrics')).toMatch(/process_open_fds \d[^]*discovery_ready_bool 0/)
   await platform.kill([first!])
   const [voter, ...others] = await platform.start([one, {}, {}])
   await one.until('metrics', /^raftbase_discovery_fault_tolerance_members 1$/m)
