@@ -90,6 +90,12 @@ export const ACCIDENTS = {
     await expectIntact(platform)
   },
 
+  async 'a deploy without signals gives each instance a new volume'(platform) {
+    await platform.grow(3)
+    await roll(platform, 1, (old) => kill(platform, old))
+    await expectIntact(platform)
+  },
+
   async 'the newest instances copy the store before they open, and the others do not'(platform) {
     const old = await platform.grow(3, NO_DISKS)
     const further = platform.add(1)

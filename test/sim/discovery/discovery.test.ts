@@ -10,7 +10,7 @@ const LEVEL = TRACE === '' ? 'off' : TRACE === 'all' ? 'all' : 'timeline'
 
 /** Other scenarios run with seed 1. Those without a seed here are slow, and run nightly. */
 const FIXED_SEEDS: Partial<Record<ScenarioName, readonly number[]>> = {
-  'random faults': [2],
+  'random faults': [1, 2],
   'new instances that start together open in turn, and each has an old one killed': [3, 29],
   'the number of voters rises and falls with the setting': [],
   'a member that keeps failing is started less and less often': [],

@@ -13,7 +13,7 @@ import { VERSION } from '../../version.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import { placeholderUrlOf, splitAddress, urlOf } from './addresses.ts'
 import { type Hold, holdOf } from './admission.ts'
-import { type CreatePolicy, decide, type Step, viewOf } from './decide.ts'
+import { type CreatePolicy, decide, isRemoved, type Step, viewOf } from './decide.ts'
 import type { InstanceDirectory } from './directory.ts'
 import { decideLeaving, type LeaveReason } from './leaving.ts'
 import { Opening } from './opening.ts'
@@ -60,6 +60,7 @@ export class Agent {
   readonly #problems: ProblemLog
   readonly #opening: Opening
   readonly #begunAtMs: number
+  readonly #isNew: boolean
   readonly #timer: TimerHandle
   readonly #exited = Promise.withResolvers<void>()
   readonly #process: Pick<Report, 'id' | 'startedAtMs'>
@@ -99,6 +100,7 @@ export class Agent {
     this.#problems = new ProblemLog(options)
     this.#opening = new Opening(options.warn)
     this.#begunAtMs = clock.monotonicMs()
+    this.#isNew = directory.record === undefined
     this.#identity = directory.identity
     this.#unusedName = directory.record?.consent?.name ?? directory.keptName ?? this.#newName()
     const isHeldBack = directory.record?.isImported === true
@@ -228,6 +230,7 @@ export class Agent {
       self,
       ours,
       isServed: found.isServed,
+      isNew: this.#isNew,
       isEstablished: this.#startedBy !== 'join',
     }
     this.#problems.update([...problems, ...this.#opening.update(arrival, clock.monotonicMs())])
@@ -439,6 +442,8 @@ export class Agent {
     this.#wake()
     // The member has marked its data, which the reload deletes.
     if (hasCode(err, 'MEMBER_REMOVED')) return
+    // A first voter that starts just as it is replaced takes a new name by itself.
+    if (hasCode(err, 'AWAITING_REPLACEMENT') && isRemoved(this.#report, this.clusterReports)) return
     this.#failures.add(clock.monotonicMs())
     log.warn({ err }, 'member failed')
     const code = err instanceof RaftbaseError ? err.code : 'INTERNAL'

@@ -40,16 +40,22 @@ interface Arrival {
   readonly isServed: boolean
   /** True if this instance's member is a first voter, or has started from its own data. */
   readonly isEstablished: boolean
+  /** True if this instance has started with an empty directory. */
+  readonly isNew: boolean
 }
 
-function waitOf({ self, ours, isEstablished }: Arrival): Wait | undefined {
+function waitOf({ self, ours, isEstablished, isNew }: Arrival): Wait | undefined {
   const voters = votersOf(ours)
   const isVoter = voters.includes(self.memberId!)
   if (isVoter && isEstablished) return undefined
   const mayOpen = ours.find(({ member }) => member?.orders)?.member!.orders!.mayOpen
   const couldFillSeat = !isVoter && stayingVoters(ours).length < voters.length
   if (couldFillSeat && !self.isListed) return 'listing'
-  if (runningVoters(ours).every(({ keepsDisk }) => keepsDisk)) return undefined
+  if (runningVoters(ours).every(({ keepsDisk }) => keepsDisk)) {
+    // Where each container gets a new volume, a missing voter will not return either.
+    const isRefilling = couldFillSeat || voters.length % 2 === 0
+    return isNew && self.keepsDisk && isRefilling ? 'seats' : undefined
+  }
   // A leader of 0.5.0 keeps no spares.
   const hasOldLeader = ours.some(({ member, release }) => member?.orders && release === undefined)
   if (hasOldLeader ? !couldFillSeat : mayOpen?.includes(self.name)) return undefined
