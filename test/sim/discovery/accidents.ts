@@ -90,6 +90,16 @@ export const ACCIDENTS = {
     await expectIntact(platform)
   },
 
+  async 'spares take over from voters that are killed a second apart'(platform) {
+    const old = await platform.grow(3, NO_DISKS)
+    await ready(platform, platform.add(3))
+    for (const one of platform.shuffled(old)) {
+      kill(platform, one)
+      await platform.pass(1000)
+    }
+    await expectIntact(platform)
+  },
+
   async 'a deploy without signals gives each instance a new volume'(platform) {
     await platform.grow(3)
     await roll(platform, 1, (old) => kill(platform, old))

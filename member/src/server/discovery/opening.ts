@@ -54,7 +54,7 @@ function waitOf({ self, ours, isEstablished, isNew }: Arrival): Wait | undefined
   if (runningVoters(ours).every(({ keepsDisk }) => keepsDisk)) {
     // Where each container gets a new volume, a missing voter will not return either.
     const isRefilling = couldFillSeat || voters.length % 2 === 0
-    return isNew && self.keepsDisk && isRefilling ? 'seats' : undefined
+    return isNew && isRefilling ? 'seats' : undefined
   }
   // A leader of 0.5.0 keeps no spares.
   const hasOldLeader = ours.some(({ member, release }) => member?.orders && release === undefined)

@@ -11,6 +11,7 @@ import type { NodeStatus } from '../../store/node/types.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import { placeholderUrlOf } from './addresses.ts'
 import { type Contact, isRefused, type MemberReport, type Orders, type Report } from './report.ts'
+import { TICK_MS } from './route.ts'
 import { planOpenings, planSeats, type Seat, type SeatChange } from './seats.ts'
 
 /** A call that was accepted just before the drain gets this long to reach the member's queues. */
@@ -19,6 +20,8 @@ const DRAIN_MS_MAX = 2000
 const CHANGE_MS = 3000
 const RETRY_MS = 100
 const ALERT_MS = 2000
+/** A living voter has reconnected or answered this long after its connection was closed. */
+const HUNG_UP_MS = 300
 
 /** A member together with its listeners. */
 export interface StartedMember {
@@ -74,7 +77,7 @@ export class SeatHolder {
     const { memberId, leader, stateMachine } = member
     const status = member.status()
     const seats = this.#observeSeats(status, reports, contacts)
-    this.isAlert = seats.some((one) => one.isVoter && one.silentMs > 0 && one.silentMs < ALERT_MS)
+    this.isAlert = seats.some(isAlarming)
     const isLeader = leader === memberId
     const spent = isLeader ? reports.filter((report) => this.#hasSpentName(report)) : []
     const usable = reports.filter((report) => !spent.includes(report))
@@ -145,6 +148,7 @@ export class SeatHolder {
     this.#histories = new Map()
     return status.members.map(({ id, name, role, version }) => {
       const known = before.get(id)
+      const isVoter = role === 'voter'
       const peer = status.role === 'leader' ? status.peers.find((one) => one.id === id) : undefined
       const report = reports.find((one) => one.name === name)
       const lastReport = report ?? known?.lastReport
@@ -178,7 +182,13 @@ export class SeatHolder {
         behindMs: nowMs - caughtUpAtMs,
         stoppingMs: nowMs - runningAtMs,
       }
-      return { id, name, isVoter: role === 'voter', ...times, hasEnded, lastReport }
+      // A killed container's address falls silent at once, and a request to it takes seconds to fail.
+      const hasHungUp =
+        peer?.connected === false &&
+        isAlarming({ isVoter, ...times }) &&
+        times.silentMs >= HUNG_UP_MS &&
+        contacts.some((one) => one.address === address && one.ageMs + TICK_MS > times.silentMs)
+      return { id, name, isVoter, ...times, hasEnded: hasEnded || hasHungUp, lastReport }
     })
   }
 
@@ -212,6 +222,10 @@ export class SeatHolder {
     }
     onChange()
   }
+}
+
+function isAlarming({ isVoter, silentMs }: Pick<Seat, 'isVoter' | 'silentMs'>): boolean {
+  return isVoter && silentMs > 0 && silentMs < ALERT_MS
 }
 
 /** True if the instance that had this address, and no longer answers there, has evidently ended. */
