@@ -50,6 +50,9 @@ export class Session {
   }
 }
 
+/** The key of a lock or an election ends in its lease's ID, without the leading zeros. */
+const LEASE_IN_KEY = /(?<=\/)[0-9a-f]{8,16}$/gm
+
 /**
  * Replaces a cluster's IDs, terms and times with placeholders. An ID gets the same one wherever it
  * appears.
@@ -59,6 +62,7 @@ export class Anonymizer {
 
   apply(text: string): string {
     return text
+      .replaceAll(LEASE_IN_KEY, (digits) => this.#nameOf(BigInt(`0x${digits}`)))
       .replaceAll(/^\{"level":"warn".*"error":/gm, '{"error":')
       .replaceAll(/"?raft_?term"?\s?:\s?\d+/gi, (found) => found.replace(/\d+$/, 'TERM'))
       .replaceAll(/remaining\(\d+s\)/g, 'remaining(SOME)')
