@@ -63,7 +63,7 @@ test('the port outlasts the seat of a stopping instance, which is no longer read
   expect(await next.get('readyz')).toBe('200 ok')
   first!.child.kill('SIGINT')
   await next.until('statusz', /"ready":true,"role":"leader"/)
-  await old.until('metrics', /^200(?![^]*etcd_server)[^]*_role\{role="client"\} 1/)
+  await old.until('metrics', /^200(?![^]*etcd_server)[^]*_role_bool\{role="client"\} 1/)
   expect(await old.get('readyz')).toMatch(/^503.*stopping/)
   expect(await old.get('livez')).toBe('200 ok')
 })
