@@ -119,15 +119,15 @@ beforeAll(async () => {
   await run('label', 'namespace', NAMESPACE, 'pod-security.kubernetes.io/enforce-')
 })
 
-// These three mostly wait for the kubelet's backoff, so they run together.
-test.concurrent('a rollback alone ends the crash loop of a Deployment', LONG, async (context) => {
+// These expect that no request times out, so they run one at a time.
+test('a rollback alone ends the crash loop of a Deployment', LONG, async (context) => {
   const chat = await deploy('deployment', 'undone', context)
   await rollOutBadRelease(chat, [CRASH_FILES.serving])
   await run('rollout', 'undo', chat.workload)
   await expectRecovery(chat)
 })
 
-test.concurrent('a Deployment survives crashes and failed starts', LONG, async (context) => {
+test('a Deployment survives crashes and failed starts', LONG, async (context) => {
   const chat = await deploy('deployment', 'crashed', context)
   const containers = [{ name: chat.name, command: ['node', 'missing.js'] }]
   await chat.patch({ template: { spec: { containers } } })
@@ -144,7 +144,7 @@ test.concurrent('a Deployment survives crashes and failed starts', LONG, async (
   await expectRecovery(chat)
 })
 
-test.concurrent('a StatefulSet survives crashes and deleted pods', LONG, async (context) => {
+test('a StatefulSet survives crashes and deleted pods', LONG, async (context) => {
   const chat = await deploy('statefulset', 'kept', context)
   await crashAll(chat)
   await run('delete', 'pods', chat.selector)
