@@ -18,7 +18,7 @@ const TESTS_TEXT = new RegExp(
 const EDGES = {
   'lib/cron.ts': 'croner',
   'member/src/store/wal/disk.ts': 'node:sqlite',
-  'member/src/tools/backup/s3-errors.ts': 'S3',
+  'member/src/server/backup/s3-errors.ts': 'S3',
 }
 
 test('only the edges to other software test the text of a message', () => {

@@ -9,8 +9,8 @@ import type {
   BaseOffer,
   Chunks,
   ListedFile,
-} from '../../member/src/tools/archive/ports.ts'
-import { BackupFailure } from '../../member/src/tools/backup/failure.ts'
+} from '../../member/src/server/archive/ports.ts'
+import { BackupFailure } from '../../member/src/server/backup/failure.ts'
 import type { LogPage, LogRequest } from '../../member/src/store/node/log-page.ts'
 import type { Member } from '../../member/src/store/node/member.ts'
 import type { SimCluster } from '../../member/src/simulator/cluster.ts'

@@ -2,8 +2,8 @@
 // two run at once, and their storage fails. All of that is drawn from a random stream of its own.
 
 import { SeededPrng } from '../../lib/prng.ts'
-import { Archiver } from '../../member/src/tools/archive/archiver.ts'
-import type { ArchivePolicy } from '../../member/src/tools/archive/policy.ts'
+import { Archiver } from '../../member/src/server/archive/archiver.ts'
+import type { ArchivePolicy } from '../../member/src/server/archive/policy.ts'
 import type { SimCluster } from '../../member/src/simulator/cluster.ts'
 import { simLogger } from '../../member/src/simulator/environment/log.ts'
 import { SimProcess } from '../../member/src/simulator/environment/process.ts'

@@ -1,10 +1,10 @@
 // An archive's storage in memory, and ways to read it that tests and the simulator share.
 
 import type { StateMachine } from '../../member/src/store/apply/state-machine.ts'
-import { type Timeline, timelinesOf } from '../../member/src/tools/archive/catalog.ts'
-import type { ArchiveStore, Chunks, ListedFile } from '../../member/src/tools/archive/ports.ts'
-import type { ReplayOptions } from '../../member/src/tools/archive/replay.ts'
-import { exists, notFound } from '../../member/src/tools/backup/failure.ts'
+import { type Timeline, timelinesOf } from '../../member/src/server/archive/catalog.ts'
+import type { ArchiveStore, Chunks, ListedFile } from '../../member/src/server/archive/ports.ts'
+import type { ReplayOptions } from '../../member/src/server/archive/replay.ts'
+import { exists, notFound } from '../../member/src/server/backup/failure.ts'
 import { hashState } from '../../member/src/store/node/state-check/state-hash.ts'
 
 export class MemoryArchive implements ArchiveStore {

@@ -7,14 +7,14 @@ import {
   type RequestBody,
 } from '../../../member/src/store/apply/request.ts'
 import { StateMachine } from '../../../member/src/store/apply/state-machine.ts'
-import { Archiver } from '../../../member/src/tools/archive/archiver.ts'
-import { isBase, isLog, type Timeline } from '../../../member/src/tools/archive/catalog.ts'
-import type { ArchiveKeys } from '../../../member/src/tools/archive/keys.ts'
-import { type ArchivePolicy, DEFAULT_POLICY } from '../../../member/src/tools/archive/policy.ts'
-import type { ArchiveSource, BaseOffer } from '../../../member/src/tools/archive/ports.ts'
-import { loadPoint, type ReplayOptions } from '../../../member/src/tools/archive/replay.ts'
-import type { RestorePoint } from '../../../member/src/tools/archive/restore-plan.ts'
-import { verifyTimeline } from '../../../member/src/tools/archive/verify.ts'
+import { Archiver } from '../../../member/src/server/archive/archiver.ts'
+import { isBase, isLog, type Timeline } from '../../../member/src/server/archive/catalog.ts'
+import type { ArchiveKeys } from '../../../member/src/server/archive/keys.ts'
+import { type ArchivePolicy, DEFAULT_POLICY } from '../../../member/src/server/archive/policy.ts'
+import type { ArchiveSource, BaseOffer } from '../../../member/src/server/archive/ports.ts'
+import { loadPoint, type ReplayOptions } from '../../../member/src/server/archive/replay.ts'
+import type { RestorePoint } from '../../../member/src/server/archive/restore-plan.ts'
+import { verifyTimeline } from '../../../member/src/server/archive/verify.ts'
 import {
   checksumOf,
   type LogHead,

@@ -2,7 +2,7 @@
 // endpoints, damage in the storage, and keys.
 
 import { expect, test } from 'vitest'
-import { archiveKey } from '../../../member/src/tools/archive/keys.ts'
+import { archiveKey } from '../../../member/src/server/archive/keys.ts'
 import { ArchiveRig, atRevision, LATEST, LogOnlyCluster } from './archive-rig.ts'
 
 const CHANGES = {

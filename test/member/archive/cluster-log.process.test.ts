@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { ClusterLog } from '../../../member/src/tools/archive/cluster-log.ts'
+import { ClusterLog } from '../../../member/src/server/archive/cluster-log.ts'
 import { CLIENT_SETTINGS, readClientFlags } from '../../../member/src/tools/cli/client/settings.ts'
 import { readCommandFlags } from '../../../member/src/tools/cli/command-flags.ts'
 import type { Command } from '../../../member/src/tools/cli/command.ts'

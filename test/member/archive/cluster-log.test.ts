@@ -4,7 +4,7 @@
 
 import type { ServerResponse } from 'node:http'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { ClusterLog } from '../../../member/src/tools/archive/cluster-log.ts'
+import { ClusterLog } from '../../../member/src/server/archive/cluster-log.ts'
 import { encodePage } from '../../../member/src/store/node/feed/page-codec.ts'
 import { DEADLINE_MS } from '../../support/eventually.ts'
 import { collect } from '../../support/log-harness.ts'

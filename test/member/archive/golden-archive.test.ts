@@ -3,9 +3,9 @@
 
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { listTimelines } from '../../../member/src/tools/archive/listing.ts'
-import { loadPoint } from '../../../member/src/tools/archive/replay.ts'
-import { verifyTimeline } from '../../../member/src/tools/archive/verify.ts'
+import { listTimelines } from '../../../member/src/server/archive/listing.ts'
+import { loadPoint } from '../../../member/src/server/archive/replay.ts'
+import { verifyTimeline } from '../../../member/src/server/archive/verify.ts'
 import { replayOptions } from '../../support/memory-archive.ts'
 import { atRevision, atTime, LATEST } from './archive-rig.ts'
 import { openArchive } from './storage/support.ts'

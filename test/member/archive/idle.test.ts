@@ -2,10 +2,10 @@
 // as in use.
 
 import { expect, test, vi } from 'vitest'
-import { type LogFile, timelineOf } from '../../../member/src/tools/archive/catalog.ts'
-import { remainingUseMs } from '../../../member/src/tools/archive/in-use.ts'
-import { DEFAULT_POLICY } from '../../../member/src/tools/archive/policy.ts'
-import { BackupFailure } from '../../../member/src/tools/backup/failure.ts'
+import { type LogFile, timelineOf } from '../../../member/src/server/archive/catalog.ts'
+import { remainingUseMs } from '../../../member/src/server/archive/in-use.ts'
+import { DEFAULT_POLICY } from '../../../member/src/server/archive/policy.ts'
+import { BackupFailure } from '../../../member/src/server/backup/failure.ts'
 import { ArchiveRig, atTime } from './archive-rig.ts'
 
 const MINUTE_MS = 60_000

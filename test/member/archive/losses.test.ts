@@ -2,9 +2,9 @@
 // a second archiver, are never taken for a loss.
 
 import { expect, test, vi } from 'vitest'
-import { type ArchiveFile, isBase, isLog } from '../../../member/src/tools/archive/catalog.ts'
-import { DEFAULT_POLICY, listingPauseMs } from '../../../member/src/tools/archive/policy.ts'
-import { BackupFailure, exists } from '../../../member/src/tools/backup/failure.ts'
+import { type ArchiveFile, isBase, isLog } from '../../../member/src/server/archive/catalog.ts'
+import { DEFAULT_POLICY, listingPauseMs } from '../../../member/src/server/archive/policy.ts'
+import { BackupFailure, exists } from '../../../member/src/server/backup/failure.ts'
 import { ArchiveRig, atRevision, LATEST } from './archive-rig.ts'
 
 const { cleanupMs } = DEFAULT_POLICY

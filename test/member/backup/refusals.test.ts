@@ -5,9 +5,9 @@ import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { expect, test } from 'vitest'
-import { readProxies } from '../../../member/src/tools/backup/proxy.ts'
-import { S3Client } from '../../../member/src/tools/backup/s3-client.ts'
-import { s3Store } from '../../../member/src/tools/backup/s3-store.ts'
+import { readProxies } from '../../../member/src/server/backup/proxy.ts'
+import { S3Client } from '../../../member/src/server/backup/s3-client.ts'
+import { s3Store } from '../../../member/src/server/backup/s3-store.ts'
 import {
   backup,
   ID,

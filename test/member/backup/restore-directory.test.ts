@@ -11,7 +11,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { withLocalSnapshot } from '../../../member/src/tools/backup/local-snapshot.ts'
+import { withLocalSnapshot } from '../../../member/src/server/backup/local-snapshot.ts'
 import { identityOf } from '../../../member/src/store/node/identity.ts'
 import { restoreDirectory } from '../../../member/src/store/node/snapshots/restore.ts'
 import { refuseMisplaced } from '../../../member/src/store/node/start/misplaced-data.ts'

@@ -6,7 +6,7 @@ import {
   describeRefusal,
   type KnownNodes,
 } from '../../../member/src/client/rest-client/refusals.ts'
-import { kindOf } from '../../../member/src/tools/backup/snapshot-kind.ts'
+import { kindOf } from '../../../member/src/server/backup/snapshot-kind.ts'
 
 const NODES: KnownNodes = [
   { id: 'a'.repeat(16), name: 'n1', status: 'follower' },

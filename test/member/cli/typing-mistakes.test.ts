@@ -4,7 +4,7 @@
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
-import { parseLocalPath } from '../../../member/src/tools/backup/location.ts'
+import { parseLocalPath } from '../../../member/src/server/backup/location.ts'
 import { backup, ID, memberWith, sample, serve, temporaryFolder } from '../backup/support.ts'
 import { command } from './support.ts'
 

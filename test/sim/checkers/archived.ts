@@ -9,14 +9,14 @@ import {
   type LogFile,
   type Span,
   timelinesOf,
-} from '../../../member/src/tools/archive/catalog.ts'
-import { batchesOf, readLogContent } from '../../../member/src/tools/archive/log-file.ts'
-import type { ArchivePolicy } from '../../../member/src/tools/archive/policy.ts'
-import type { ListedFile } from '../../../member/src/tools/archive/ports.ts'
-import { loadPoint } from '../../../member/src/tools/archive/replay.ts'
-import type { ExactPoint } from '../../../member/src/tools/archive/restore-plan.ts'
-import { verifyTimeline } from '../../../member/src/tools/archive/verify.ts'
-import { isFailure } from '../../../member/src/tools/backup/failure.ts'
+} from '../../../member/src/server/archive/catalog.ts'
+import { batchesOf, readLogContent } from '../../../member/src/server/archive/log-file.ts'
+import type { ArchivePolicy } from '../../../member/src/server/archive/policy.ts'
+import type { ListedFile } from '../../../member/src/server/archive/ports.ts'
+import { loadPoint } from '../../../member/src/server/archive/replay.ts'
+import type { ExactPoint } from '../../../member/src/server/archive/restore-plan.ts'
+import { verifyTimeline } from '../../../member/src/server/archive/verify.ts'
+import { isFailure } from '../../../member/src/server/backup/failure.ts'
 import { checksumOf } from '../../../member/src/store/node/log-page.ts'
 import type { Status } from '../../../member/src/store/raft/ready.ts'
 import {

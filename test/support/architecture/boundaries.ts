@@ -452,7 +452,7 @@ export const PACKAGE_HOMES: readonly {
     homes: ['member/package/bundle.ts', 'operator/bundle.ts', 'operator/plugin/build.ts'],
   },
   { name: 'bcryptjs', homes: ['member/src/server/login/password-thread.ts'] },
-  { name: '@aws-sdk/client-s3', homes: ['member/src/tools/backup/s3-client.ts'] },
+  { name: '@aws-sdk/client-s3', homes: ['member/src/server/backup/s3-client.ts'] },
   { name: 'eventsource-parser', homes: ['member/src/client/rest-client/events.ts'] },
   { name: 'socket.io-adapter', homes: ['member/src/sdk/adapters/socket-io/'] },
   { name: 'bullmq', homes: ['member/src/sdk/adapters/bullmq/'] },

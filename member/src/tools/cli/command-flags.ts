@@ -13,7 +13,7 @@ import {
 import { EXIT_CLEAN, EXIT_USAGE } from '../../../../lib/process/exit-codes.ts'
 import { parseLeniently, type Parsed, unwrap } from '../../../../lib/config/typed-text.ts'
 import { printError, printOut } from '../../../../lib/process/terminal.ts'
-import { parseLocalPath } from '../backup/location.ts'
+import { parseLocalPath } from '../../server/backup/location.ts'
 import { ENVIRONMENT_PREFIX, HELP_SWITCH } from '../../config/settings.ts'
 import type { Command } from './command.ts'
 import { commandHelp } from './help.ts'

@@ -1,6 +1,6 @@
 // The common part of the commands that work on local files. They have an output flag and no client.
 
-import type { EtcdFileOptions } from '../backup/etcd/load.ts'
+import type { EtcdFileOptions } from '../../server/backup/etcd/load.ts'
 import type { CommandFlags } from './command-flags.ts'
 import { readCommandFlags } from './command-flags.ts'
 import { type Printed, printOutcome, printWarning } from './client/command.ts'

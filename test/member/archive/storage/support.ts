@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { getEventListeners } from 'node:events'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
-import { BackupFailure } from '../../../../member/src/tools/backup/failure.ts'
+import { BackupFailure } from '../../../../member/src/server/backup/failure.ts'
 import { readArchiveFlags } from '../../../../member/src/tools/cli/archive/flags.ts'
 import {
   BACKUP_COMMANDS,

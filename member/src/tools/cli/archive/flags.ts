@@ -1,12 +1,12 @@
 // Reads the location of an archive, the flags of its storage and the path of its key file. No file
 // is opened before the returned function is called: a restore with nothing to do needs none.
 
-import { type ArchiveKeys, readKeyFile } from '../../archive/keys.ts'
-import { openArchiveStore } from '../../archive/open-store.ts'
-import type { ArchiveStore } from '../../archive/ports.ts'
-import { parseArchiveLocation } from '../../backup/location.ts'
-import type { StorageSettings } from '../../backup/open-storage.ts'
-import type { StorageContext } from '../../backup/storage.ts'
+import { type ArchiveKeys, readKeyFile } from '../../../server/archive/keys.ts'
+import { openArchiveStore } from '../../../server/archive/open-store.ts'
+import type { ArchiveStore } from '../../../server/archive/ports.ts'
+import { parseArchiveLocation } from '../../../server/backup/location.ts'
+import type { StorageSettings } from '../../../server/backup/open-storage.ts'
+import type { StorageContext } from '../../../server/backup/storage.ts'
 import { checkS3Flags, NOWHERE, readOptionalPath, readStorageSettings } from '../backup/flags.ts'
 import type { CommandFlags } from '../command-flags.ts'
 

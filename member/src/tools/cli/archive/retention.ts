@@ -2,10 +2,10 @@
 // the archiver would delete nearly all of the archive at its first cleanup.
 
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
-import { type Span, timelinesOf } from '../../archive/catalog.ts'
-import type { ArchivePolicy } from '../../archive/policy.ts'
-import type { ArchiveStore } from '../../archive/ports.ts'
-import { BackupFailure } from '../../backup/failure.ts'
+import { type Span, timelinesOf } from '../../../server/archive/catalog.ts'
+import type { ArchivePolicy } from '../../../server/archive/policy.ts'
+import type { ArchiveStore } from '../../../server/archive/ports.ts'
+import { BackupFailure } from '../../../server/backup/failure.ts'
 import type { CommandFlags } from '../command-flags.ts'
 
 /** An archive that was written with a retention of minutes may still be this much longer. */

@@ -2,11 +2,11 @@
 
 import type { BackupMessage } from '../../../../../lib/contracts/backup-result.ts'
 import { systemClock } from '../../../../../lib/clock.ts'
-import { deleteBackup } from '../../backup/delete.ts'
-import { openSource, openStore } from '../../backup/open-storage.ts'
-import { loadBackup, type LoadOptions } from '../../backup/reading.ts'
-import { restoreBackup } from '../../backup/restore.ts'
-import { takeBackup } from '../../backup/take.ts'
+import { deleteBackup } from '../../../server/backup/delete.ts'
+import { openSource, openStore } from '../../../server/backup/open-storage.ts'
+import { loadBackup, type LoadOptions } from '../../../server/backup/reading.ts'
+import { restoreBackup } from '../../../server/backup/restore.ts'
+import { takeBackup } from '../../../server/backup/take.ts'
 import {
   readId,
   readOptionalPath,

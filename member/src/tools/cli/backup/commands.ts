@@ -1,6 +1,6 @@
 // The entries of `raftbase backup …` in the table of commands.
 
-import { ADDRESSINGS, ENCRYPTIONS, LOCATION_VARIABLE } from '../../backup/location.ts'
+import { ADDRESSINGS, ENCRYPTIONS, LOCATION_VARIABLE } from '../../../server/backup/location.ts'
 import { CLIENT_SETTINGS, OUTPUT_SETTING } from '../client/settings.ts'
 import type { Command, CommandSetting } from '../command.ts'
 import { RESTORE_SETTINGS, SKIP_HASH_CHECK } from '../snapshot/commands.ts'

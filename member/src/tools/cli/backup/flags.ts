@@ -12,8 +12,8 @@ import {
   parseLocalPath,
   parseLocation,
   type StoreLocation,
-} from '../../backup/location.ts'
-import type { StorageSettings } from '../../backup/open-storage.ts'
+} from '../../../server/backup/location.ts'
+import type { StorageSettings } from '../../../server/backup/open-storage.ts'
 import { oneOf } from '../../../config/setting-values.ts'
 import type { CommandFlags } from '../command-flags.ts'
 

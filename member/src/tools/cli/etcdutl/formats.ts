@@ -1,7 +1,7 @@
 // Renders the status of a snapshot in the output formats of etcdutl 3.7, which scripts parse.
 // etcdutl lists protobuf as a format too, but refuses it for this command.
 
-import type { SnapshotStatus } from '../../backup/etcd/status.ts'
+import type { SnapshotStatus } from '../../../server/backup/etcd/status.ts'
 
 const TITLES = ['HASH', 'REVISION', 'TOTAL KEYS', 'TOTAL SIZE', 'VERSION'] as const
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB'] as const

@@ -21,7 +21,7 @@ import type { Command } from '../command.ts'
 import { readFileRequest, runLocalCommand } from '../local-command.ts'
 import { isAuthRefusal, ProblemError } from '../../../client/rest-client/member-client.ts'
 import type { Download } from '../../../client/rest-client/request.ts'
-import { withLocalSnapshot } from '../../backup/local-snapshot.ts'
+import { withLocalSnapshot } from '../../../server/backup/local-snapshot.ts'
 import { endpointsOfOneCluster } from '../client/one-cluster.ts'
 import { renderPairs } from '../output/table.ts'
 

@@ -1,4 +1,4 @@
-// Presents a point of an archive as a backup, from which tools/backup/restore.ts makes a data
+// Presents a point of an archive as a backup, from which server/backup/restore.ts makes a data
 // directory.
 
 import { hash } from 'node:crypto'
