@@ -7,6 +7,7 @@ import type { InitialMember } from '../../../../../lib/contracts/identity.ts'
 import { join } from 'node:path'
 import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import { restoredClusterIdOf } from '../../../../../lib/contracts/identity.ts'
+import { revisionRaiseOf } from '../../../../../lib/revision-raise.ts'
 import { FEATURE_LEVEL } from '../../apply/request.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import { StateMachineRestorer } from '../../apply/state-restorer.ts'
@@ -152,9 +153,10 @@ export interface RestoreOptions {
   readonly members: readonly InitialMember[]
   /**
    * The amount by which the revision is raised. It should exceed all revisions that clients saw the
-   * old cluster add after the snapshot.
+   * old cluster add after the snapshot. Given the time of the restore, the amount is derived from it.
+   * The cluster ID follows from the raised revision.
    */
-  readonly raiseRevisionBy: number
+  readonly raiseRevisionBy: number | { readonly nowMs: number }
   /**
    * If true, earlier revisions become unreadable, so that watchers of the old cluster start over.
    */
@@ -226,7 +228,11 @@ function rebootstrap(
   stateMachine: StateMachine,
   source: SnapshotDescription,
 ): { readonly machine: StateMachine; readonly identity: Identity } {
-  const { name, token, members, raiseRevisionBy, compacts } = options
+  const { name, token, members, raiseRevisionBy: raise, compacts } = options
+  const raiseRevisionBy =
+    typeof raise === 'number'
+      ? raise
+      : revisionRaiseOf({ ...raise, revision: source.revision, timeMs: stateMachine.timeMs })
   const membership = initialMembershipOf(token, members)
   const machine = stateMachine.forNewCluster({ ...membership, raiseRevisionBy, compacts })
   const made = identityOf({ token, name, members })
