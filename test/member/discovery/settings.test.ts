@@ -35,6 +35,7 @@ test.each([
   [{ RAFTBASE_DISCOVER: 'http://app' }, {}, /^RAFTBASE_DISCOVER has "http.*without a scheme/],
   [{ RAFTBASE_VOTERS: '2' }, {}, /^RAFTBASE_VOTERS must be one of 1, 3, 5, 7/],
   [{ RAFTBASE_LISTEN_METRICS_URLS: 'https://0.0.0.0:1' }, {}, /^RAFTBASE_LISTEN_METRICS_URLS /],
+  [{ RAFTBASE_ZONE: '$(ZONE)' }, {}, /^RAFTBASE_ZONE has .* not the name of one zone/],
   [{ PORT: '2381' }, {}, /^RAFTBASE_BASE_PORT is 2379.*PORT 2381/],
   [{}, { clientUrl: 'http://0.0.0.0:2379' }, /^clientUrl cannot be combined with discovery/],
   [{}, { join: 'http://a:2379' }, /^join cannot be combined with discovery/],

@@ -3,6 +3,7 @@
 
 import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import type { Place } from '../../../lib/placement/survival.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
 import { urlOf } from '../../../member/src/server/discovery/addresses.ts'
@@ -48,6 +49,7 @@ const ignore = (): void => undefined
 
 export interface InstanceSettings {
   readonly keepsDisk: boolean
+  readonly place?: Place
   readonly voterCount: number
   readonly create: CreatePolicy
   readonly names: readonly string[]
@@ -208,7 +210,7 @@ export class Instance {
       directory,
       newId,
       network: platform.discoveryOf(this),
-      facts: { program: this.name, keepsDisk, voterCount },
+      facts: { program: this.name, keepsDisk, voterCount, ...settings.place },
       localAddress: this.address!,
       warn: (kind, message) => {
         if (!life.process.isAlive) return

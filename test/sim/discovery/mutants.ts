@@ -4,6 +4,7 @@ import type { Mutant } from '../mutant.ts'
 import { ACCIDENT_MUTANTS } from './accident-mutants.ts'
 import { inFile } from './mutant-rows.ts'
 import { SEAT_MUTANTS } from './seat-mutants.ts'
+import { SPREAD_MUTANTS } from './spreading.ts'
 
 export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   ...inFile('decide.ts', [
@@ -42,7 +43,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'consent-dropped',
       what: 'a first voter drops its consent before it has started',
-      from: 'isFounder ? [self] : ours',
+      from: 'isInitialVoter ? [self] : ours',
       to: 'ours',
       discovery: 'a founder that returns late takes its seat',
       caughtBy: ['liveness'],
@@ -50,7 +51,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'consent-kept',
       what: 'a first voter keeps its consent for ever',
-      from: "return { type: 'founded' }",
+      from: "return { type: 'markBootstrapped' }",
       to: 'void 0',
       discovery: 'a voter that lost its identity file returns under a new ID',
       caughtBy: ['RaftbaseError'],
@@ -444,6 +445,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     },
   ]),
   ...SEAT_MUTANTS,
+  ...SPREAD_MUTANTS,
   ...ACCIDENT_MUTANTS,
   ...inFile('directory.ts', [
     {

@@ -7,6 +7,7 @@ import type { Platform, Scenario } from './platform.ts'
 import { randomDeploys, randomFaults } from './random.ts'
 import { RECOVERING } from './recovering.ts'
 import { SEATING } from './seating.ts'
+import { SPREADING } from './spreading.ts'
 
 function everyDeploy(count: number, { keepsDisk }: { readonly keepsDisk: boolean }): Scenario {
   return async (platform: Platform) => {
@@ -25,6 +26,7 @@ export const SCENARIOS = {
   'deploys of two instances fail no write': everyDeploy(2, { keepsDisk: false }),
   ...FORMING,
   ...SEATING,
+  ...SPREADING,
   ...RECOVERING,
   ...ACCIDENTS,
 }

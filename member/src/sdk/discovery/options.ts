@@ -43,6 +43,8 @@ export interface SeatOptions {
   readonly vote?: boolean | undefined
   /** With `discover`, the instance listens at this IP address. The default is all addresses. */
   readonly listenHost?: string | undefined
+  /** With `discover`, this names the instance's availability zone. The voters spread over the zones. */
+  readonly zone?: string | undefined
 }
 
 /** The option `listenMetricsUrls` is among the member's settings, so only its variable is read here. */
@@ -57,6 +59,7 @@ export const VARIABLES: Readonly<Record<keyof Options, string>> = {
   create: 'RAFTBASE_CREATE',
   vote: 'RAFTBASE_VOTE',
   listenHost: 'RAFTBASE_LISTEN_HOST',
+  zone: 'RAFTBASE_ZONE',
   listenMetricsUrls: 'RAFTBASE_LISTEN_METRICS_URLS',
 }
 
@@ -78,6 +81,7 @@ export const SEAT_VALIDATORS: Validators<SeatOptions> = {
   create: { ...NAME, accepted: 'majority, alone or never' },
   vote: FLAG,
   listenHost: { ...NAME, accepted: 'an IP address' },
+  zone: { accepted: 'the name of a zone', isValid: (value) => typeof value === 'string' },
 }
 
 /** @internal */
@@ -94,6 +98,7 @@ export interface Seating {
   readonly create: CreatePolicy
   readonly votes: boolean
   readonly host: string | undefined
+  readonly zone: string | undefined
   /** These apply without the option `listenMetricsUrls`. */
   readonly listenMetrics: readonly ListenAddress[]
 }
@@ -138,8 +143,15 @@ export function readSeating(options: SeatOptions, { names }: Discovery): Seating
     create: read(options, 'create', oneOf(['majority', 'alone', 'never'])) ?? 'majority',
     votes: read(options, 'vote', parseBoolean) ?? true,
     host: host === undefined || isWildcard(host) ? undefined : host,
+    zone: read(options, 'zone', parseZone),
     listenMetrics: read(options, 'listenMetricsUrls', listOf(parsePlainListenUrl)) ?? [],
   }
+}
+
+function parseZone(text: string): Parsed<string> {
+  if (/^[\w./:-]{1,128}$/.test(text)) return { ok: true, value: text.toLowerCase() }
+  const reason = `has ${JSON.stringify(text)}, which is not the name of one zone: give one like eu-west-1a, or leave it out`
+  return { ok: false, reason }
 }
 
 function oneOf<Word extends string>(words: readonly Word[]): (text: string) => Parsed<Word> {

@@ -81,8 +81,8 @@ export async function openCluster(options: OpenOptions = {}): Promise<OpenedClus
 }
 
 async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedCluster> {
-  const { discover, secret, basePort, voters, create, vote, listenHost, ...others } = options
-  const discovery = { discover, secret, basePort, voters, create, vote, listenHost }
+  const { discover, secret, basePort, voters, create, vote, listenHost, zone, ...others } = options
+  const discovery = { discover, secret, basePort, voters, create, vote, listenHost, zone }
   const { endpoints, tls, ...memberOptions } = others
   const { logger, signal, user, password } = options
   if (logger !== undefined) mustLog(logger)

@@ -39,7 +39,7 @@ import { type Greeting, STANDBY, Survey } from './survey.ts'
 export interface AgentOptions extends LocatorOptions {
   /** It has been loaded. */
   readonly directory: InstanceDirectory
-  readonly facts: Pick<Report, 'program' | 'voterCount' | 'keepsDisk'>
+  readonly facts: Pick<Report, 'program' | 'voterCount' | 'keepsDisk' | 'node' | 'zone'>
   readonly create: CreatePolicy
   readonly hasLongGrace?: boolean
   /** The program reaches its own member at this address, whatever discovery lists. */
@@ -77,7 +77,7 @@ export class Agent {
   #standbyAtMs = -Infinity
   #viewSinceMs = 0
   /** The step with which this process last started a member. */
-  #startedBy: 'found' | 'join' | 'resume' | undefined
+  #startedBy: 'bootstrap' | 'join' | 'resume' | undefined
   /** A name is used for one member only, so a blank disk never takes an ID that has voted. */
   #unusedName: string
   #identity: Identity | undefined
@@ -87,7 +87,7 @@ export class Agent {
   #mustReload = false
   /** This is set from the decision to stop the member, and resolves when it has drained. */
   #draining: PromiseWithResolvers<void> | undefined
-  #isFounding = false
+  #isBootstrapping = false
   #isBusy = false
   #isAwake = false
   #hasExited = false
@@ -198,7 +198,7 @@ export class Agent {
     if (self.member?.service === 'drained') this.#draining?.resolve()
     if (this.#isBusy) return
     const isNameKept = this.#options.directory.keptName !== undefined
-    const own = { self, leaving: this.#leaving, isNameKept, isFounding: this.#isFounding }
+    const own = { self, leaving: this.#leaving, isNameKept, isBootstrapping: this.#isBootstrapping }
     const step = decide({ ...facts, ...own, viewMs: nowMs - this.#viewSinceMs })
     if (this.#mustReload && step.type !== 'exit') {
       const isDue = this.#holder !== undefined || !this.#failures.isWaiting(nowMs)
@@ -331,13 +331,13 @@ export class Agent {
     const { directory, newId, log } = this.#options
     const { name } = this.#report
     log.info({ step: step.type, member: name }, 'discovery takes a step')
-    this.#isFounding = step.type === 'found'
+    this.#isBootstrapping = step.type === 'bootstrap'
     switch (step.type) {
       case 'keepName':
         return directory.keepName(name)
       case 'propose': {
         const founding = { token: newId(), voters: step.voters }
-        const cluster = founderOf(founding, name).clusterId
+        const cluster = initialIdentityOf(founding, name).clusterId
         return directory.save({ cluster, predecessors: [], consent: { founding, name } })
       }
       case 'follow': {
@@ -346,11 +346,11 @@ export class Agent {
         const save = (): Promise<void> => directory.save(record)
         return directory.record === undefined ? save() : this.#reload(save)
       }
-      case 'founded':
+      case 'markBootstrapped':
         this.#warnOfCreation()
         return directory.save({ ...directory.record!, consent: undefined })
-      case 'found':
-        return this.#start(step.type, founderOf(step.founding, name))
+      case 'bootstrap':
+        return this.#start(step.type, initialIdentityOf(step.founding, name))
       case 'join': {
         const { token, clusterId } = step.orders
         return this.#start(step.type, { ...identityOf({ token, name, members: [] }), clusterId })
@@ -368,7 +368,7 @@ export class Agent {
     }
   }
 
-  async #start(step: 'found' | 'join' | 'resume', identity: Identity): Promise<void> {
+  async #start(step: 'bootstrap' | 'join' | 'resume', identity: Identity): Promise<void> {
     const { directory } = this.#options
     this.#startedBy = step
     if (directory.record!.isImported)
@@ -472,7 +472,7 @@ export class Agent {
 
 const NO_MEMBER = { member: undefined, referrals: [] } as const
 
-function founderOf({ token, voters }: Founding, name: string): Identity {
+function initialIdentityOf({ token, voters }: Founding, name: string): Identity {
   const members = voters.map((voter) => ({ name: voter, peerUrls: [placeholderUrlOf(voter)] }))
   return identityOf({ token, name, members })
 }

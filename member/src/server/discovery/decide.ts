@@ -31,8 +31,8 @@ export interface Observation extends Surroundings {
   readonly viewMs: number
   /** True if the step `keepName` has been taken. */
   readonly isNameKept?: boolean
-  /** True if the latest step was `found`. */
-  readonly isFounding?: boolean
+  /** True if the latest step was `bootstrap`. */
+  readonly isBootstrapping?: boolean
   /** This is set once the program has closed. */
   readonly leaving?: LeaveReason | undefined
 }
@@ -46,9 +46,9 @@ export type Step =
   /** Record the cluster of this instance, and set aside any data from before its recovery. */
   | { readonly type: 'follow'; readonly other: Report }
   /** Record that the cluster exists. */
-  | { readonly type: 'founded' }
+  | { readonly type: 'markBootstrapped' }
   /** These three start the member: as a first voter, as a learner, or from its data. */
-  | { readonly type: 'found'; readonly founding: Founding }
+  | { readonly type: 'bootstrap'; readonly founding: Founding }
   | { readonly type: 'join'; readonly orders: Pick<Orders, 'clusterId' | 'token'> }
   | { readonly type: 'resume' }
   /** Stop the member, so that it can start in another way. */
@@ -69,17 +69,18 @@ export function decide(observed: Observation): Step {
   if (other !== undefined) return { type: 'follow', other }
   if (self.cluster === undefined) return decideCreation(observed)
   const { founding } = self
-  const isFounder = founding?.voters.includes(self.name) === true
-  if (founding !== undefined && hasLeader(isFounder ? [self] : ours)) return { type: 'founded' }
+  const isInitialVoter = founding?.voters.includes(self.name) === true
+  if (founding !== undefined && hasLeader(isInitialVoter ? [self] : ours))
+    return { type: 'markBootstrapped' }
   // A blank first voter that finds a log waits for most other first voters, in case it has lost a
   // disk. Its consent proves that it has not, so it starts like a learner instead.
-  const isLate = isFounder && !self.member?.position.index && survivorsOf(ours).length > 0
-  if (isLate && observed.isFounding && !hasLeader(ours)) return { type: 'stop' }
+  const isLate = isInitialVoter && !self.member?.position.index && survivorsOf(ours).length > 0
+  if (isLate && observed.isBootstrapping && !hasLeader(ours)) return { type: 'stop' }
   if (self.member !== undefined || self.fitness === 'unfit') return WAIT
   if (self.isHeldBack || yieldsToCopy(self, ours)) return WAIT
   if (self.memberId !== undefined) return { type: 'resume' }
   if (isLate) return { type: 'join', orders: { clusterId: self.cluster, token: founding.token } }
-  if (isFounder) return hasConsent(observed, ours) ? { type: 'found', founding } : WAIT
+  if (isInitialVoter) return hasConsent(observed, ours) ? { type: 'bootstrap', founding } : WAIT
   const orders = ours.find(({ member }) => member?.orders?.admitted.includes(self.name))
   if (orders === undefined || self.phase !== 'running') return WAIT
   return { type: 'join', orders: orders.member!.orders! }

@@ -2,6 +2,7 @@
 // Instances of different versions exchange reports during a deploy, so fields may only be added.
 
 import { quorumOf } from '../../../../lib/health.ts'
+import type { Place } from '../../../../lib/placement/survival.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 
 /** The program of a `stopping` instance has had a signal. That of a `closed` one makes no more calls. */
@@ -20,7 +21,8 @@ export interface Founding {
   readonly voters: readonly string[]
 }
 
-export interface Report {
+/** 0.5.0 sends no place. */
+export interface Report extends Place {
   /** The ID is random for each process. */
   readonly id: string
   /** It increases whenever the others should read the report again. */

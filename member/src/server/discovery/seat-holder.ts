@@ -57,6 +57,7 @@ export class SeatHolder {
   #histories = new Map<MemberId, History>()
   #drainingSinceMs: number | undefined
   #isDrained = false
+  #steady = { instances: '', sinceMs: 0 }
   #latestToOpen: string | undefined
   #retiring: MemberId | undefined
   /** This is Infinity while a change is in progress. */
@@ -79,9 +80,11 @@ export class SeatHolder {
     const seats = this.#observeSeats(status, reports, contacts)
     this.isAlert = seats.some(isAlarming)
     const isLeader = leader === memberId
-    const spent = isLeader ? reports.filter((report) => this.#hasSpentName(report)) : []
+    const spent = isLeader ? reports.filter((report) => this.#hasRemovedName(report)) : []
     const usable = reports.filter((report) => !spent.includes(report))
-    const seating = { leader: memberId, epoch: status.membershipEpoch, seats, reports: usable }
+    const epoch = status.membershipEpoch
+    const steadyMs = this.#steadyMs(reports)
+    const seating = { leader: memberId, epoch, seats, reports: usable, steadyMs }
     if (isLeader && !isLeaving) this.#lead(planSeats(seating), status)
     const mayOpen = isLeader ? planOpenings(seating, this.#latestToOpen) : []
     this.#latestToOpen =
@@ -94,7 +97,7 @@ export class SeatHolder {
       leader,
       service: this.#serve({ drains: isLeaving || !isVoter || orders?.retiring === memberId }),
       alarms: status.alarms,
-      epoch: status.membershipEpoch,
+      epoch,
       voters,
       hasLearners: stateMachine.confState.learners.length > 0,
       removed: reports.flatMap(({ memberId: id }) =>
@@ -105,7 +108,15 @@ export class SeatHolder {
     }
   }
 
-  #hasSpentName({ name, memberId }: Report): boolean {
+  #steadyMs(reports: readonly Report[]): number {
+    const nowMs = this.#options.clock.monotonicMs()
+    const states = reports.map(({ id, phase, opening }) => `${id} ${phase} ${opening}`)
+    const instances = states.toSorted().join()
+    if (instances !== this.#steady.instances) this.#steady = { instances, sinceMs: nowMs }
+    return nowMs - this.#steady.sinceMs
+  }
+
+  #hasRemovedName({ name, memberId }: Report): boolean {
     const { identity, stateMachine } = this.started.member
     return memberId === undefined && stateMachine.removed.has(memberIdOf(identity.token, name, 1))
   }

@@ -6,6 +6,7 @@
 import { quorumOf } from '../../../../lib/health.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import { isServing, type Report } from './report.ts'
+import { spreadBetter } from './spread.ts'
 
 /** A voter that has been silent for this long is replaced, if another instance can take its seat. */
 export const SILENT_MS = 15_000
@@ -14,6 +15,8 @@ const LEARNER_SILENT_MS = 5000
 const CATCH_UP_MS_MAX = 600_000
 /** If a platform stops all instances, each has had its signal within this time of the first. */
 const SIGNALS_MS = 3000
+/** A deploy moves the seats anyway, so they are spread only after this time without one. */
+const STEADY_MS = 10_000
 
 /** A member as the leader sees it. */
 export interface Seat {
@@ -38,6 +41,8 @@ export interface Seating {
   readonly seats: readonly Seat[]
   /** The instances of this cluster that answer, including the leader's. */
   readonly reports: readonly Report[]
+  /** The time since an instance last came, opened, began to stop or went. */
+  readonly steadyMs: number
 }
 
 export type SeatChange =
@@ -125,9 +130,8 @@ function targetOf(seating: Seating): Target {
   // An unlisted instance may be a short job. It gets a seat only if the data would otherwise end.
   const isLastResort =
     !ranked.some(isListed) && voters.some((one) => isHandingOver(seating, one) && isDiskless(one))
-  const chosen = ranked
-    .filter((name) => votes(name) || isListed(name) || isLastResort)
-    .slice(0, wanted)
+  const eligible = ranked.filter((name) => votes(name) || isListed(name) || isLastResort)
+  const chosen = chooseByPlace(seating, eligible, wanted) ?? eligible.slice(0, wanted)
   const room = voters.some(isDiskless) ? wanted - chosen.filter((name) => !votes(name)).length : 0
   const spares = ranked
     .filter((name) => !votes(name) && !chosen.includes(name))
@@ -135,6 +139,24 @@ function targetOf(seating: Seating): Target {
     .slice(0, room)
   const leaving = voters.filter(({ name }) => !chosen.includes(name))
   return { wanted, chosen, spares, voters, leaving, learners: seats.filter((one) => !one.isVoter) }
+}
+
+/** Returns undefined unless others than the first of `ranked` should vote, because of where they run. */
+function chooseByPlace(
+  seating: Seating,
+  ranked: readonly string[],
+  wanted: number,
+): readonly string[] | undefined {
+  const voters = seating.seats.filter(({ isVoter }) => isVoter)
+  // A vacant seat goes to whichever instance can take it soonest.
+  if (voters.some((voter) => voter.silentMs > 0 || isStopping(voter))) return undefined
+  const votes = ({ name }: Report): boolean => voters.some((voter) => voter.name === name)
+  const reports = ranked.flatMap((name) => reportOf(seating, { name }) ?? [])
+  const current = reports.slice(0, wanted)
+  if (current.filter(votes).length < wanted) return undefined
+  // A move whose successor votes already is completed in any case.
+  const movable = seating.steadyMs >= STEADY_MS ? reports : reports.filter(votes)
+  return spreadBetter(current, movable)?.map(({ name }) => name)
 }
 
 function moveSeat(
@@ -242,6 +264,6 @@ function isDiskless({ lastReport }: Seat): boolean {
   return lastReport?.keepsDisk === false
 }
 
-function reportOf({ reports }: Seating, { name }: Seat): Report | undefined {
+function reportOf({ reports }: Seating, { name }: Pick<Seat, 'name'>): Report | undefined {
   return reports.find((report) => report.name === name)
 }

@@ -1,6 +1,7 @@
 // Sums up a cluster for probes, metrics and `raftbase status`, so that all three say the same.
 
 import { faultToleranceOf } from '../../../../lib/health.ts'
+import { type Survival, survivalOf } from '../../../../lib/placement/survival.ts'
 import { isServing, type Report, runningVoters, votersOf } from './report.ts'
 
 export const ROLES = ['leader', 'follower', 'learner', 'client'] as const
@@ -12,6 +13,8 @@ export interface ClusterSummary {
   readonly servingVoters: number
   /** The number of voters that may fail at once. A learner adds nothing until it has a seat. */
   readonly faultTolerance: number
+  /** The largest unit that may fail. A voter that names no place may share it with any other. */
+  readonly survives: Survival
   /** These count the instances that answer. */
   readonly roles: Readonly<Record<string, number>>
   readonly versions: Readonly<Record<string, number>>
@@ -23,7 +26,8 @@ export function summaryOf(all: readonly Report[]): ClusterSummary {
   const voters = votersOf(reports).length
   const serving = runningVoters(reports).filter(isServing)
   // Copies of one data directory have one vote.
-  const healthy = new Set(serving.map(({ memberId }) => memberId)).size
+  const places = [...new Map(serving.map((one) => [one.memberId, one])).values()]
+  const healthy = places.length
   const count = (values: readonly string[], read: (report: Report) => string) =>
     Object.fromEntries(
       values.map((value) => [value, reports.filter((one) => read(one) === value).length]),
@@ -32,6 +36,7 @@ export function summaryOf(all: readonly Report[]): ClusterSummary {
     voters,
     servingVoters: healthy,
     faultTolerance: Math.max(0, faultToleranceOf({ voters, healthy })),
+    survives: survivalOf(places, voters),
     roles: count(ROLES, roleOf),
     versions: count([...new Set(reports.map(releaseOf))].toSorted(), releaseOf),
   }

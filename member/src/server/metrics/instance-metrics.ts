@@ -1,5 +1,6 @@
 // The metrics that an instance with discovery has, with or without a member.
 
+import { SURVIVALS, survivesMore } from '../../../../lib/placement/survival.ts'
 import type { Registry } from '../../../../lib/telemetry/metrics.ts'
 import { type ClusterSummary, type Role, ROLES } from '../discovery/summary.ts'
 
@@ -39,6 +40,21 @@ export function registerInstanceMetrics(registry: Registry, read: () => Instance
   ] as const) {
     registry.gaugeFrom({ name, help }, () => read().cluster?.[field] ?? [])
   }
+  registry.gaugeFrom(
+    {
+      name: 'raftbase_discovery_survives_bool',
+      help: '1 if the cluster is known to survive the loss of any one member, node or zone.',
+      labelNames: ['loss'],
+    },
+    () => {
+      const survives = read().cluster?.survives
+      if (survives === undefined) return []
+      return SURVIVALS.slice(1).map((loss) => ({
+        labels: [loss.toLowerCase()],
+        value: Number(!survivesMore(loss, survives)),
+      }))
+    },
+  )
   for (const [name, label] of [
     ['raftbase_discovery_role_instances', 'role'],
     ['raftbase_discovery_version_instances', 'version'],

@@ -1,6 +1,7 @@
 // Asks every instance of a cluster that uses discovery for its report, once, and describes them.
 
 import { RaftbaseError } from '../../../../../lib/errors.ts'
+import { describeSurvival } from '../../../../../lib/placement/survival.ts'
 import { splitAddress, urlOf } from '../../../server/discovery/addresses.ts'
 import { HttpsDiscovery } from '../../../server/discovery/network.ts'
 import { problemsOf } from '../../../server/discovery/problems.ts'
@@ -116,20 +117,21 @@ export function describeInstances({ contacts, cluster }: Instances) {
       state: stateOf(contact, cluster),
       member: report?.memberId ? report.name : null,
       version: report ? releaseOf(report) : null,
+      node: report?.node ?? null,
+      zone: report?.zone ?? null,
     }
   })
   const cells = rows.map((row) => Object.values(row).map((value) => value ?? '-'))
-  const headings = ['INSTANCE', 'ADDRESS', 'ROLE', 'STATE', 'MEMBER', 'VERSION']
+  const headings = ['INSTANCE', 'ADDRESS', 'ROLE', 'STATE', 'MEMBER', 'VERSION', 'NODE', 'ZONE']
   return { rows, table: renderTable(headings, cells) }
 }
 
-/** Says how many failures the cluster survives. */
+/** Says what the cluster survives. */
 export function describeCluster({ contacts, cluster }: Instances) {
   const summary = summaryOf(inCluster(reportsOf(contacts), cluster))
-  const { voters, servingVoters, faultTolerance } = summary
+  const { voters, servingVoters, faultTolerance, survives } = summary
   if (servingVoters === 0) return { summary, sentence: 'No voter is in service.\n' }
-  const failures = `${faultTolerance || 'no'} ${faultTolerance > 1 ? 'failures' : 'failure'}`
-  const sentence = `Voters in service: ${servingVoters} of ${voters}. The cluster survives ${failures} of a voter.\n`
+  const sentence = `Voters in service: ${servingVoters} of ${voters}. The cluster ${describeSurvival(survives, faultTolerance)}.\n`
   return { summary, sentence }
 }
 
