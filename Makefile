@@ -50,9 +50,11 @@ $(error MEMBERS=$(MEMBERS) is not a number of members: use 1, 3 or 5)
 endif
 endif
 
+##@ Start
+
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-22s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-22s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 .PHONY: install
 install: $(INSTALLED) ## install Node.js 24 and the dependencies (only when the lock file has changed)
@@ -74,10 +76,6 @@ $(OTHER_NODE): $(INSTALLED)
 	@npm install --prefix $(@D)/../.. --loglevel=error --no-audit --no-fund node@$(NODE) >/dev/null
 	@touch $@
 endif
-
-.PHONY: bundle
-bundle: $(INSTALLED) ## write the member to dist/, as the npm package and the image have it
-	@$(LOCKED_NODE) member/package/compile.js
 
 .PHONY: run
 run: $(INSTALLED) ## start a cluster on this machine; MEMBERS=1, 3 or 5
@@ -104,11 +102,7 @@ demo: ## run examples/job-queue under the operator on a kind cluster; needs dock
 demo-clean: ## delete the kind cluster of make demo
 	@kind delete cluster --name $(DEMO)
 
-.PHONY: build
-build: $(INSTALLED) ## write the member's bundle and the compiled operator to dist/
-	@rm -rf dist
-	@$(MAKE) bundle
-	@tsc -p tsconfig.build.json
+##@ Test
 
 .PHONY: test
 test: $(INSTALLED) $(OTHER_NODE) ## unit tests, fixed simulator seeds and a real cluster; TESTS="NAME ..." picks files, integration tests too
@@ -133,6 +127,17 @@ test-sim: ## more fixed simulator seeds
 .PHONY: test-package
 test-package: package $(OTHER_NODE) ## the npm package, installed in an empty folder; NODE=26 as for the others
 	@RAFTBASE_TEST_TARBALL=$(abspath $(DIST))/raftbase-$(VERSION).tgz vitest run $(TITLE_FILTER) --project package $(TESTS)
+
+.PHONY: test-e2e
+test-e2e: test-e2e-containers test-e2e-kind ## the end-to-end scenarios of CI
+
+.PHONY: test-e2e-containers
+test-e2e-containers: $(INSTALLED) ## the scenarios under Docker Compose; needs a container engine
+	@vitest run --config vitest.e2e.config.ts
+
+.PHONY: test-e2e-kind
+test-e2e-kind: $(INSTALLED) ## CI's scenarios on Kubernetes: kind, or E2E_CLUSTER=current; E2E_SCENARIOS="NAME ..." picks any
+	@vitest run --config vitest.kind.config.ts $(addprefix kind/,$(E2E_SCENARIOS))
 
 # .ci/run and GitHub's workflows both ask for these two lists. Each target also has a row in .github/targets.json.
 .PHONY: list-ci list-nightly
@@ -216,6 +221,23 @@ export SEED ?= $(firstword $(RAFTBASE_CHAOS_SEED) $(RAFTBASE_SPEC_SEED) $(SEED_R
 export SEEDS ?= $(or $(RAFTBASE_SEEDS),$(RAFTBASE_SPEC_SEEDS),$(if $(RAFTBASE_SPEC_SEED),5),$(if $(SEED_RANGE),$(shell expr $(lastword $(SEED_RANGE)) - $(firstword $(SEED_RANGE)) + 1)))
 export UPDATE_GOLDEN ?= $(RAFTBASE_REWRITE)
 
+##@ Simulate and measure
+
+.PHONY: bench
+bench: bundle ## compare with etcd and Redis, and write docs/benchmarks.md; ONLY=app,mix, PAIRS, SECONDS, ETCD, REDIS_SERVER
+	@exec $(LOCKED_NODE) test/bench/compare/main.ts --only='$(ONLY)' --pairs='$(PAIRS)' --seconds='$(SECONDS)'
+
+.PHONY: bench-parts
+bench-parts: bundle ## measure the codecs, HTTP/2, the key space, a large store and the archive
+	@$(LOCKED_NODE) test/bench/run.ts
+
+.PHONY: sim
+sim: $(INSTALLED) ## simulate whole clusters under faults; SECONDS, HOURS, SEED, FAULTS, TRACE, FROM, WORKERS, LIMITS
+	@SECONDS='$(SECONDS)' HOURS='$(HOURS)' SEED='$(SEED)' FAULTS='$(FAULTS)' TRACE='$(TRACE)' FROM='$(FROM)' \
+	  WORKERS='$(WORKERS)' LIMITS='$(LIMITS)' $(LOCKED_NODE) --import ./test/sim/mutate.ts test/sim/main.ts
+
+##@ Tools that some tests need
+
 .PHONY: client-programs
 client-programs: $(INSTALLED)
 	@for tool in python3 go mvn; do command -v $$tool >/dev/null || { echo "cannot build etcd's clients: install $$tool" >&2; exit 1; }; done
@@ -238,16 +260,7 @@ npm-registry: $(INSTALLED) ## install the npm registry that nightly-release publ
 h2spec: $(INSTALLED) ## build the HTTP/2 conformance suite that nightly-h2spec runs; needs go
 	@CGO_ENABLED=0 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-h2spec go -C test/h2spec install -trimpath tool
 
-.PHONY: test-e2e
-test-e2e: test-e2e-containers test-e2e-kind ## the end-to-end scenarios of CI
-
-.PHONY: test-e2e-containers
-test-e2e-containers: $(INSTALLED) ## the scenarios under Docker Compose; needs a container engine
-	@vitest run --config vitest.e2e.config.ts
-
-.PHONY: test-e2e-kind
-test-e2e-kind: $(INSTALLED) ## CI's scenarios on Kubernetes: kind, or E2E_CLUSTER=current; E2E_SCENARIOS="NAME ..." picks any
-	@vitest run --config vitest.kind.config.ts $(addprefix kind/,$(E2E_SCENARIOS))
+##@ Check and generate
 
 .PHONY: lint
 lint: $(INSTALLED) ## look for mistakes and check the format
@@ -258,7 +271,7 @@ lint: $(INSTALLED) ## look for mistakes and check the format
 lint-workflows: ## check GitHub's workflows and the scripts of CI and releases; needs actionlint and shellcheck
 	@for tool in actionlint shellcheck; do command -v $$tool >/dev/null || { echo "make $@: install $$tool" >&2; exit 1; }; done
 	@actionlint .github/workflows/*.yaml
-	@shellcheck .ci/run .ci/oldest-cluster .ci/*-tools .release/*.sh
+	@shellcheck .ci/run .ci/lab .ci/oldest-cluster .ci/*-tools .release/*.sh
 
 .PHONY: typecheck
 typecheck: $(INSTALLED) ## check the types
@@ -280,6 +293,8 @@ generate: $(INSTALLED) ## regenerate codecs, alerts, the OpenAPI document, the s
 	@UPDATE_GOLDEN=1 vitest run test/member/rest/routes-doc.test.ts test/docs.test.ts
 	@UPDATE_GOLDEN=1 vitest run test/operator/generated-docs.test.ts
 
+##@ Manual
+
 # The site's tools have their own lock file, so that only the next three targets install them.
 SITE_TOOLS := .site/node_modules/.install-stamp
 VITEPRESS := $(LOCKED_NODE) .site/node_modules/.bin/vitepress
@@ -300,9 +315,17 @@ docs: $(SITE_TOOLS) ## check the API reference and build the manual into dist/si
 docs-preview: docs ## build the site and serve it
 	@exec $(VITEPRESS) preview .site
 
-.PHONY: version
-version: $(INSTALLED) ## copy the version of package.json to the sources, charts, examples and manual
-	@$(LOCKED_NODE) .release/version.ts
+##@ Build
+
+.PHONY: bundle
+bundle: $(INSTALLED) ## write the member to dist/, as the npm package and the image have it
+	@$(LOCKED_NODE) member/package/compile.js
+
+.PHONY: build
+build: $(INSTALLED) ## write the member's bundle and the compiled operator to dist/
+	@rm -rf dist
+	@$(MAKE) bundle
+	@tsc -p tsconfig.build.json
 
 .PHONY: images
 images: ## build both images; MEMBER_IMAGE and OPERATOR_IMAGE name them
@@ -349,19 +372,6 @@ sbom: ## write dist/raftbase.cdx.json: what runs with ours, with checksums, as a
 	    npm sbom --omit=dev --package-lock-only --sbom-format=cyclonedx --sbom-type=application) >$(DIST)/sbom.tmp
 	@mv $(DIST)/sbom.tmp $(DIST)/raftbase.cdx.json
 
-.PHONY: bench
-bench: bundle ## compare with etcd and Redis, and write docs/benchmarks.md; ONLY=app,mix, PAIRS, SECONDS, ETCD, REDIS_SERVER
-	@exec $(LOCKED_NODE) test/bench/compare/main.ts --only='$(ONLY)' --pairs='$(PAIRS)' --seconds='$(SECONDS)'
-
-.PHONY: bench-parts
-bench-parts: bundle ## measure the codecs, HTTP/2, the key space, a large store and the archive
-	@$(LOCKED_NODE) test/bench/run.ts
-
-.PHONY: sim
-sim: $(INSTALLED) ## simulate whole clusters under faults; SECONDS, HOURS, SEED, FAULTS, TRACE, FROM, WORKERS, LIMITS
-	@SECONDS='$(SECONDS)' HOURS='$(HOURS)' SEED='$(SEED)' FAULTS='$(FAULTS)' TRACE='$(TRACE)' FROM='$(FROM)' \
-	  WORKERS='$(WORKERS)' LIMITS='$(LIMITS)' $(LOCKED_NODE) --import ./test/sim/mutate.ts test/sim/main.ts
-
 .PHONY: chart
 chart: ## check the charts and package them to dist/
 	@command -v helm >/dev/null || { echo 'make $@: helm is missing' >&2; exit 1; }
@@ -377,6 +387,16 @@ install-manifest: ## write dist/install.yaml: what the chart installs by default
 	  | cat charts/raftbase-operator/files/namespace.yaml - >$(DIST)/install.yaml
 	@rm $(DIST)/rendered.tmp
 
+.PHONY: clean
+clean: ## remove what make builds; data and node_modules stay
+	@rm -rf dist .site/dist coverage node_modules/.cache
+
+##@ Release
+
+.PHONY: version
+version: $(INSTALLED) ## copy the version of package.json to the sources, charts, examples and manual
+	@$(LOCKED_NODE) .release/version.ts
+
 # The steps of a release, in their order. docs/releasing.md lists their variables.
 RELEASE_STEPS := $(addprefix release-,check publisher build push sign npm github)
 
@@ -390,7 +410,3 @@ release-npm: ## publish the npm package
 release-github: ## create the GitHub release with its notes and files
 $(RELEASE_STEPS): release-%:
 	@.release/steps.sh $* $(VERSION) '$(abspath $(DIST))/release'
-
-.PHONY: clean
-clean: ## remove what make builds; data and node_modules stay
-	@rm -rf dist .site/dist coverage node_modules/.cache
