@@ -61,6 +61,7 @@ jobs:
       - run: npm init --yes && npm install --no-audit --no-fund ./raftbase-*.tgz
       - run: node member.mjs 2410{1..3}
       - run: node cluster.mjs 2420{1..9}
+      - run: node shared.mjs 2430{1..3}
 
   arm64:
     runs-on: ubuntu-24.04-arm
