@@ -1,9 +1,10 @@
 // The state that all features of one client share, and their way to the cluster. Calls on a program's
 // keys go through `queue`. The library's own requests, such as lease renewals, never wait there.
 
+import { Backoff, type BackoffLimits } from '../../../lib/backoff.ts'
 import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import type { RaftbaseError } from '../../../lib/errors.ts'
-import { randomId } from '../../../lib/prng.ts'
+import { type Prng, randomId, systemPrng } from '../../../lib/prng.ts'
 import { AbortListeners } from './abort-listeners.ts'
 import type { CallOptions, SendOptions, Channel, StreamingCall, Listener } from './channel.ts'
 import { CallQueue } from './call-queue.ts'
@@ -25,6 +26,8 @@ export interface ClientDependencies {
   readonly timers: Timers
   /** Returns a unique ID. */
   readonly newId: () => string
+  /** Randomizes the delays between retries. The default has a fixed seed. */
+  readonly prng?: Prng
   /** Schedules the sending of a turn's calls. The default is a microtask. */
   readonly endOfTurn?: (send: () => void) => void
   /** Only the clients of a test cluster have one. */
@@ -35,6 +38,7 @@ export const SYSTEM_DEPENDENCIES: ClientDependencies = {
   clock: systemClock,
   timers: systemTimers,
   newId: randomId,
+  prng: systemPrng(),
   endOfTurn,
 }
 
@@ -141,6 +145,11 @@ export class RpcClient {
 
   listen(path: string, request: Uint8Array, listener: Listener): StreamingCall {
     return this.#channel.listen(path, request, listener)
+  }
+
+  /** Returns the delays for one retry loop. */
+  backoff(limits: BackoffLimits): Backoff {
+    return new Backoff({ ...limits, prng: this.#sender.prng })
   }
 
   /** Resolves after `delayMs`, or as soon as `signal` aborts. */

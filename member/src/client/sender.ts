@@ -4,6 +4,7 @@
 import { type Clock, pause, type Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
+import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { CODES } from '../net/grpc/status.ts'
 import type { Channel } from './channel.ts'
 import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
@@ -32,11 +33,16 @@ export class Sender {
   readonly channel: Channel
   readonly clock: Clock
   readonly timers: Timers
+  readonly prng: Prng
 
-  constructor(channel: Channel, { clock, timers }: Pick<Sender, 'clock' | 'timers'>) {
+  constructor(
+    channel: Channel,
+    { clock, timers, prng }: Pick<Sender, 'clock' | 'timers'> & { readonly prng?: Prng },
+  ) {
     this.channel = channel
     this.clock = clock
     this.timers = timers
+    this.prng = prng ?? new SeededPrng(1)
   }
 
   /** Sends the call as a request of its own. */

@@ -10,7 +10,6 @@ import type { KubeObject, ObjectKey, ResourceType } from '../api/kube-object.ts'
 import { CallTimeout } from '../call-timeout.ts'
 import { isKubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
-import { fraction } from './backoff.ts'
 import type { CacheSet, ObjectCache } from './cache.ts'
 import { Informer, type InformerObserver, type InformerTimes } from './informer.ts'
 import { type Delta, ObjectStore } from './object-store.ts'
@@ -248,7 +247,7 @@ export class Controller {
     }
     // The jitter spreads out clusters that were reconciled together, as all are after a restart.
     const afterMs = result.kind === 'wait' ? result.afterMs : RESYNC_MS
-    this.queue.addAfter(key, afterMs * (1 + fraction(prng) / 10))
+    this.queue.addAfter(key, afterMs * (1 + prng.next(1000) / 10_000))
   }
 
   #logFailure(

@@ -12,7 +12,7 @@ import { NAMESPACES } from '../api/resource-types.ts'
 import { CallTimeout } from '../call-timeout.ts'
 import { isKubeError, KubeError } from '../kube/errors.ts'
 import type { KubeApi, WatchEvent } from '../kube/kube-api.ts'
-import { DecorrelatedBackoff } from './backoff.ts'
+import { Backoff } from '../../../lib/backoff.ts'
 import { type Delta, keyOf, type ObjectStore } from './object-store.ts'
 import { reasonOf, type RestartReason, whyNotListed } from './restart-reason.ts'
 
@@ -86,7 +86,7 @@ export class Informer {
   readonly #options: InformerOptions
   readonly #log: Logger
   readonly #times: InformerTimes
-  readonly #backoff: DecorrelatedBackoff
+  readonly #backoff: Backoff
   #hasStarted = false
   #hasSynced = false
   /** The resource version at which the next watch starts. If undefined, a list must come first. */
@@ -100,7 +100,7 @@ export class Informer {
     this.#times = options.times ?? INFORMER_TIMES
     this.#log = options.log.child({ kind: options.type.kind })
     const { prng } = options
-    this.#backoff = new DecorrelatedBackoff({
+    this.#backoff = new Backoff({
       baseMs: BACKOFF_BASE_MS,
       maxMs: BACKOFF_MAX_MS,
       prng,

@@ -6,7 +6,7 @@
 import { invariant } from '../../../lib/assert.ts'
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 import type { Prng } from '../../../lib/prng.ts'
-import { fullJitterMs } from './backoff.ts'
+import { backoffMs } from '../../../lib/backoff.ts'
 
 const BASE_MS_DEFAULT = 5
 /** Reconciles renew a cluster's status every minute, even while they are failing. */
@@ -108,7 +108,7 @@ export class WorkQueue {
     const attempt = (this.#failures.get(key) ?? 0) + 1
     this.#failures.set(key, attempt)
     observer?.retried()
-    const ownMs = fullJitterMs(attempt, { baseMs, maxMs, prng })
+    const ownMs = backoffMs(attempt, { baseMs, maxMs, prng })
     const delayMs = Math.max(ownMs, this.#retryBucket.takeMs(), minDelayMs)
     this.addAfter(key, delayMs)
     return delayMs

@@ -8,7 +8,7 @@ import type { Prng } from '../../../lib/prng.ts'
 import { eventsOf } from '../../../member/src/client/rest-client/events.ts'
 import { download } from '../../../member/src/client/rest-client/request.ts'
 import type { ObjectKey } from '../api/kube-object.ts'
-import { DecorrelatedBackoff } from '../controller/backoff.ts'
+import { Backoff } from '../../../lib/backoff.ts'
 import type { Enqueue } from '../controller/reconciler.ts'
 import { RESPONSE_BYTES_MAX, connectionTo } from './connections.ts'
 import type { FollowedMember, MemberStreams } from './member-client.ts'
@@ -107,7 +107,7 @@ export class StatusStreams implements MemberStreams {
   async #run(cluster: ObjectKey, baseUrl: string, signal: AbortSignal): Promise<void> {
     const { timers, prng, log, enqueue } = this.#options
     const times = { baseMs: BACKOFF_BASE_MS, maxMs: BACKOFF_MAX_MS, prng }
-    const backoff = new DecorrelatedBackoff(times)
+    const backoff = new Backoff(times)
     while (!signal.aborted) {
       const wasOpen = await this.#read(baseUrl, signal, () => {
         backoff.reset()

@@ -2,7 +2,6 @@
 
 import { beforeEach, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
-import { fullJitterMs, DecorrelatedBackoff } from '../../../operator/src/controller/backoff.ts'
 import { WorkQueue } from '../../../operator/src/controller/work-queue.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
 
@@ -174,23 +173,4 @@ test('a random run never has two workers on a key, and neither loses nor invents
     working.add(got)
   }
   expect([mistakes, [...owed]]).toEqual([[], []])
-})
-
-test('full jitter lies between a tenth of the base and the doubled ceiling', () => {
-  const prng = new SeededPrng(3)
-  for (let attempt = 1; attempt < 60; attempt++) {
-    const delayMs = fullJitterMs(attempt, { baseMs: 10, maxMs: 1000, prng })
-    expect(delayMs).toBeGreaterThanOrEqual(1)
-    expect(delayMs).toBeLessThanOrEqual(Math.min(1000, 10 * 2 ** (attempt - 1)))
-  }
-})
-
-test('decorrelated jitter grows from its base, stays below its limit and starts over after a reset', () => {
-  const backoff = new DecorrelatedBackoff({ baseMs: 100, maxMs: 5000, prng: new SeededPrng(5) })
-  const delays = Array.from({ length: 200 }, () => backoff.nextMs())
-  expect(Math.min(...delays)).toBeGreaterThanOrEqual(100)
-  expect(Math.max(...delays)).toBeLessThanOrEqual(5000)
-  expect(Math.max(...delays)).toBeGreaterThan(3000)
-  backoff.reset()
-  expect(backoff.nextMs()).toBeLessThanOrEqual(300)
 })

@@ -388,7 +388,6 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
     imports: [
       LIB,
       types('operator/src/api/kube-object.ts'),
-      { path: 'operator/src/controller/backoff.ts' },
       types('operator/src/controller/reconciler.ts'),
       ...REST_CLIENT,
       types('member/src/client/channel.ts'),

@@ -2,6 +2,7 @@
 // both are open. It redials with backoff, and distinguishes a lost peer from a connection that
 // closed and reopened.
 
+import { backoffMs } from '../../../../lib/backoff.ts'
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
 import type { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Prng } from '../../../../lib/prng.ts'
@@ -253,9 +254,8 @@ export class Peer {
   #dialLater(): void {
     if (this.#closed || this.#redial !== undefined) return
     const { limits, prng, timers } = this.#options
-    const backoffMs = Math.min(limits.redialMaxMs, limits.redialMinMs * 2 ** this.#failedRounds)
-    this.#failedRounds = Math.min(this.#failedRounds + 1, 30)
-    const delayMs = backoffMs / 2 + prng.next(Math.ceil(backoffMs / 2))
+    const { redialMinMs: baseMs, redialMaxMs: maxMs } = limits
+    const delayMs = backoffMs(++this.#failedRounds, { baseMs, maxMs, prng })
     this.#redial = timers.after(delayMs, () => this.#startDial())
   }
 
