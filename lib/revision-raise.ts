@@ -9,6 +9,10 @@ const REVISIONS_PER_MS = 1000
 const TIME_MS_MAX = 7_258_118_400_000
 /** The source counts as at least this old, even if the clock of the restore is behind. */
 const AGE_MS_MIN = 1000
+/** Every restore raises the revision beyond this, and neither writes nor recoveries reach it. */
+const RAISED_REVISION_MIN = 100_000_000_000_000
+/** More than lost members can have written beyond a survivor: a year at 30,000 writes a second. */
+export const RECOVERY_REVISION_RAISE = 1_000_000_000_000
 
 export interface RaiseInputs {
   /** The revision of the state that is restored. */
@@ -27,6 +31,17 @@ export function revisionRaiseOf({ revision, timeMs = 0, nowMs }: RaiseInputs): n
   if (!isDated && revision < reached) return reached - revision
   // A source that is ahead of the clock, as after -bump-revision, stays ahead by as much.
   return reached - Math.min(revision, revisionAt(sourceMs))
+}
+
+/**
+ * Returns the amount for a recovery from a survivor. The constant would take a restored cluster
+ * eleven days ahead of the clock, and the next restore would then begin below its revisions.
+ */
+export function recoveryRaiseOf(inputs: RaiseInputs): number {
+  const { revision, timeMs = 0, nowMs } = inputs
+  const followsClock =
+    revision >= RAISED_REVISION_MIN && revision < revisionAt(Math.max(timeMs, nowMs))
+  return followsClock ? revisionRaiseOf(inputs) : RECOVERY_REVISION_RAISE
 }
 
 function revisionAt(timeMs: number): number {

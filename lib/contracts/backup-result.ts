@@ -120,6 +120,8 @@ export interface BackupTaken extends BackupFacts {
 
 export interface BackupVerified extends BackupFacts, BackupState {
   readonly result: 'verified'
+  /** A restore by this version raises the revision by default. Versions before 0.6.0 omit it. */
+  readonly raisesRevision?: true
   readonly durationMs: number
 }
 

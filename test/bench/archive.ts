@@ -195,7 +195,8 @@ async function restore(): Promise<void> {
   const flags = [`--to=${to.revision}`, `--data-dir=${join(cluster.directory, 'restored')}`]
   const output = await text(spawnCommand(cluster, 'restore', [...flags, '--output=json']).stdout!)
   const value = (performance.now() - fromMs) / 1000
-  if ((JSON.parse(output) as BackupRestored).revision !== to.revision) throw new Error(output)
+  if ((JSON.parse(output) as BackupRestored).source.revision !== to.revision)
+    throw new Error(output)
   const what = `restore of ${megabytes} MB and ${to.revision - bases.at(-1)!.revision} changes`
   report({ what, value, goal: 20, bound: 'most', unit: 's', digits: 1 })
   await cluster.remove()

@@ -142,6 +142,7 @@ test('a snapshot file is restored', async () => {
       `-initial-advertise-peer-urls=${url}`,
       `-initial-cluster=solo=${url}`,
       '-initial-cluster-token=again',
+      '-exact-revision',
     ],
     { timeoutMs: DEADLINE_MS },
   )

@@ -63,7 +63,7 @@ async function save(file: string, member: MemberProcess, ...flags: string[]): Pr
 
 function restoreFlags(file: string, member: MemberProcess, of: string, token: string): string[] {
   const url = `http://127.0.0.1:${member.advertisedPeerPort}`
-  return `snapshot restore ${file} -name ${member.name} -data-dir ${member.dataDir} -initial-cluster ${of} -initial-cluster-token ${token} -initial-advertise-peer-urls ${url}`.split(
+  return `snapshot restore ${file} -exact-revision -name ${member.name} -data-dir ${member.dataDir} -initial-cluster ${of} -initial-cluster-token ${token} -initial-advertise-peer-urls ${url}`.split(
     ' ',
   )
 }

@@ -1,7 +1,7 @@
 // Tests the revision at which a restored cluster begins.
 
 import { expect, test } from 'vitest'
-import { type RaiseInputs, revisionRaiseOf } from '../../lib/revision-raise.ts'
+import { type RaiseInputs, recoveryRaiseOf, revisionRaiseOf } from '../../lib/revision-raise.ts'
 
 const NOW_MS = Date.parse('2027-01-31T00:00:00Z')
 const DAY_MS = 86_400_000
@@ -41,4 +41,11 @@ test('a machine whose clock was reset goes by the time of the backup', () => {
   const revision = raised({ revision: 24, nowMs: NOW_MS - DAY_MS })
   const raise = revisionRaiseOf({ revision, timeMs: NOW_MS, nowMs: 0 })
   expect(raise).toBeGreaterThan(DAY_MS * WRITES_PER_MS)
+})
+
+test('a recovery between two restores of one backup stays between their revisions', () => {
+  const revision = raised({ revision: 24, nowMs: NOW_MS })
+  const raise = recoveryRaiseOf({ revision, timeMs: NOW_MS + 1000, nowMs: NOW_MS + 60_000 })
+  expect(raise).toBeGreaterThan(60_000 * WRITES_PER_MS)
+  expect(raised({ revision: 24, nowMs: NOW_MS + 61_000 })).toBeGreaterThan(revision + raise)
 })

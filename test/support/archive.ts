@@ -74,6 +74,7 @@ export class TestArchive {
         `--initial-advertise-peer-urls=http://127.0.0.1:${peerPort}`,
         `--initial-cluster=${cluster.initialCluster}`,
         `--initial-cluster-token=${cluster.token}`,
+        '--exact-revision',
         ...flags,
       ])
       expect(code, `archive restore ${flags.join(' ')}: ${stderr}`).toBe(0)

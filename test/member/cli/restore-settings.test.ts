@@ -10,6 +10,7 @@ import { sample, temporaryFolder } from '../backup/support.ts'
 import { command } from './support.ts'
 
 const PEERS = { a: 'http://127.0.0.1:1', b: 'http://127.0.0.1:2' }
+const SNAPSHOT = await sample(1)
 const LIST = `a=${PEERS.a},b=${PEERS.b}`
 const RESTORED = { name: 'b', token: 'orders', initialCluster: LIST }
 const SETTINGS = {
@@ -31,7 +32,7 @@ function setVariables(settings: Readonly<Record<string, string>>): void {
 async function prepare(group = 'snapshot') {
   const folder = temporaryFolder()
   const [file, directory] = [join(folder, 'snap'), join(folder, 'my data')]
-  writeFileSync(file, (await sample(1)).bytes)
+  writeFileSync(file, SNAPSHOT.bytes)
   setVariables({ 'data-dir': directory })
   return {
     directory,
@@ -116,4 +117,36 @@ test("a restore warns about etcd's variables, and etcdutl about those that it do
     code: 0,
     stderr: expect.stringMatching(/ETCD_INITIAL_CLUSTER: ignored.*give --initial-cluster/),
   })
+})
+
+async function restored(...flags: string[]) {
+  const { stdout, stderr } = await (await prepare()).restore(...flags, '--output=json')
+  const { revision, clusterId, source } = JSON.parse(stdout)
+  return { raise: revision - source.revision, clusterId, stderr }
+}
+
+test('each restore of one file has a higher revision and another ID, unless it is exact', async () => {
+  const [first, second] = [await restored(), await restored('--mark-compacted')]
+  expect(first.raise).toBeGreaterThan(1e14)
+  expect(second.raise).toBeGreaterThan(first.raise)
+  expect((await restored()).clusterId).not.toBe(first.clusterId)
+  expect(await restored('--exact-revision')).toMatchObject({ raise: 0, stderr: '' })
+})
+
+test('several members are raised alike with -now, and are warned without it', async () => {
+  setVariables(SETTINGS)
+  const now = `--now=${new Date().toISOString()}`
+  const b = await restored(now)
+  expect(b.raise).toBeGreaterThan(1e14)
+  expect(await restored(now, '--name=a', `--peer-url=${PEERS.a}`)).toEqual({ ...b, stderr: '' })
+  expect(await restored()).toMatchObject({ raise: 0, stderr: expect.stringContaining('same -now') })
+  expect((await restored('--now=2021-01-01T00:00Z')).stderr).toContain('over an hour')
+  const { restore } = await prepare()
+  expect((await restore(now, '--exact-revision')).stderr).toContain('-now: contradicts')
+  expect((await restore('--now=1800000000')).stderr).toContain('-now: is a number')
+})
+
+test('a restore without the settings of a server says how to start a program', async () => {
+  const { restore, directory } = await prepare()
+  expect((await restore()).stdout).toContain(`instance with RAFTBASE_DATA_DIR='${directory}'`)
 })

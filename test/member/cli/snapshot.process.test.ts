@@ -235,7 +235,7 @@ test('restore creates a directory, prints the start command, and refuses to run 
   expect(second.code).toBe(1)
   expect(JSON.parse(second.stderr)).toMatchObject({ code: 'DATA_DIR_UNUSABLE', directory: dataDir })
   const other = [...flags.slice(2), '-data-dir', join(directory, 'n2'), '-name', 'n2', '-o', 'json']
-  const alike = await raftbase('snapshot', 'restore', path, ...other)
+  const alike = await raftbase('snapshot', 'restore', path, ...other, '-exact-revision')
   expect(JSON.parse(alike.stdout)).toMatchObject({
     name: 'n2',
     token: 'again',
@@ -273,7 +273,10 @@ test.each([
     'is http://127.0.0.1:2380 but -initial-cluster has n1=http://a:1',
   ],
   [['restore', 'f', '-bump-revision', '5'], '-bump-revision: is given without -mark-compacted'],
-  [['restore', 'f', '-mark-compacted'], '-mark-compacted: is given without -bump-revision'],
+  [
+    ['restore', 'f', '-mark-compacted', '-exact-revision'],
+    '-mark-compacted: is given without -bump-revision',
+  ],
   [['restore', 'f', '-bump-revision', '9007199254740993', '-mark-compacted'], '-bump-revision: is'],
   [['verfy', 'f'], 'did you mean verify?'],
 ])('a malformed command line exits with 2: %j', async (argv, problem) => {

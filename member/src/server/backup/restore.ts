@@ -7,7 +7,11 @@ import type { InitialMember } from '../../../../lib/contracts/identity.ts'
 import { withLayout } from '../boot/data-layout.ts'
 import { diskCapacityOf } from '../boot/disk-space.ts'
 import { findStore } from '../boot/etcd-data.ts'
-import { isMembersOwn, restoreDirectory } from '../../store/node/snapshots/restore.ts'
+import {
+  isMembersOwn,
+  restoreDirectory,
+  type RestoreOptions,
+} from '../../store/node/snapshots/restore.ts'
 import { DiskFileSystem } from '../../store/wal/disk.ts'
 import { readMetadata, RESTORED_FILE } from '../../store/wal/metadata.ts'
 import { directoryFailure } from './failure.ts'
@@ -20,7 +24,7 @@ export interface RestoreTarget {
   readonly name: string
   readonly token: string
   readonly members: readonly InitialMember[]
-  readonly raiseRevisionBy: number
+  readonly raiseRevisionBy: RestoreOptions['raiseRevisionBy']
   readonly compacts: boolean
   readonly ifBlank: boolean
 }

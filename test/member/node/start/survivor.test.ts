@@ -4,6 +4,7 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
+import { RECOVERY_REVISION_RAISE } from '../../../../lib/revision-raise.ts'
 import { hasCode } from '../../../../lib/errors.ts'
 import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
@@ -16,10 +17,7 @@ import { LockedDirectory } from '../../../../member/src/store/node/start/data-di
 import { MembershipSource } from '../../../../member/src/store/node/start/membership-source.ts'
 import { initialMembershipOf, recover } from '../../../../member/src/store/node/start/recovery.ts'
 import { Starter } from '../../../../member/src/store/node/start/starter.ts'
-import {
-  RECOVERY_REVISION_RAISE,
-  Survivor,
-} from '../../../../member/src/store/node/start/survivor.ts'
+import { Survivor } from '../../../../member/src/store/node/start/survivor.ts'
 import type { Entry } from '../../../../member/src/wire/raft-types.ts'
 import { writeMetadata } from '../../../../member/src/store/wal/metadata.ts'
 import { SnapshotStore } from '../../../../member/src/store/wal/snapshot-file.ts'

@@ -27,6 +27,7 @@ import {
 } from '../../wal/metadata.ts'
 import { namesIn, SnapshotStore } from '../../wal/snapshot-file.ts'
 import { type OpenedWal, Wal, type WalOptions } from '../../wal/wal.ts'
+import { recoveryRaiseOf } from '../../../../../lib/revision-raise.ts'
 import { Yielder } from '../yielder.ts'
 import type { Identity } from '../identity.ts'
 import type { LogEnd } from '../types.ts'
@@ -35,9 +36,6 @@ import { initialMembershipOf, refuseUsed, restoreState } from './recovery.ts'
 import { membersOf } from './start-plan.ts'
 import type { EntryLog } from '../loop/apply-entry.ts'
 import { ReplayedTail } from './replayed-tail.ts'
-
-/** More than the lost members can have written beyond the survivor: a year at 30,000 writes a second. */
-export const RECOVERY_REVISION_RAISE = 1_000_000_000_000
 
 /**
  * This matches the file names of SnapshotStore. No other file is removed from the staging
@@ -104,7 +102,8 @@ export class Survivor {
       const details = { directory: directory.path }
       throw new RaftbaseError('DATA_DIR_UNUSABLE', message, { details })
     }
-    const alone = withSoleMember(machine, { identity, peerUrls, term })
+    const nowMs = this.#options.clock.wallMs()
+    const alone = withSoleMember(machine, { identity, peerUrls, term, nowMs })
     return this.#replace(directory, { machine: alone, identity, isWanted: options.isWanted })
   }
 
@@ -260,6 +259,7 @@ function withSoleMember(
     readonly identity: Identity
     readonly peerUrls: readonly string[]
     readonly term: number
+    readonly nowMs: number
   },
 ): StateMachine {
   const { memberId: id, name } = options.identity
@@ -268,7 +268,11 @@ function withSoleMember(
   const machine = old.forNewCluster({
     members: [own],
     confState: votersAre([...new Set([id, ...old.members.keys(), ...old.removed])]),
-    raiseRevisionBy: RECOVERY_REVISION_RAISE,
+    raiseRevisionBy: recoveryRaiseOf({
+      revision: old.store.revision,
+      timeMs: old.timeMs,
+      nowMs: options.nowMs,
+    }),
     compacts: true,
   })
   const index = machine.appliedIndex + 1

@@ -127,7 +127,7 @@ memory of a member, and changes nothing. A gap that the archiver recorded is sho
       ...JOB_SETTINGS,
     ],
     example: 'raftbase archive restore ./archive --to 2027-01-31T14:05:00Z --data-dir ./restored',
-    about: `Run it for each member of the new cluster, with the same -to. It builds the state in memory,
+    about: `Run it for each member of the new cluster, with the same -to and -now. It builds the state in memory,
 and writes nothing before every file that it needs is verified.`,
     exitCodes: EXIT_CODES,
     run: async (command, argv) => (await import('./archive.ts')).runRestore(command, argv),

@@ -43,7 +43,7 @@ export function runVerify(command: Command, argv: readonly string[]): Promise<nu
       const startMs = systemClock.monotonicMs()
       const { contents } = await loadBackup(await open(context))
       const durationMs = Math.round(systemClock.monotonicMs() - startMs)
-      return { result: 'verified', ...contents, durationMs }
+      return { result: 'verified', ...contents, raisesRevision: true, durationMs }
     }
   })
 }

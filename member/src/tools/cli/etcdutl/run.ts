@@ -125,6 +125,7 @@ async function withDefaults(flags: Flags): Promise<ReadonlyMap<string, string>> 
     ['data-dir', process.env['RAFTBASE_DATA_DIR'] || `${name}.etcd`],
     ['initial-cluster-token', 'etcd-cluster'],
     ['listen-peer-urls', PEER_URL],
+    ['bump-revision', '0'],
     ...flags,
   ])
   // The advertised URL may name its host differently than --initial-cluster does. A real mismatch

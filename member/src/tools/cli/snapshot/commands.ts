@@ -52,17 +52,32 @@ export const RESTORE_SETTINGS: readonly CommandSetting[] = [
   },
   memberSetting('config'),
   {
+    name: 'now',
+    aliases: [],
+    help: 'the current time, from which a revision above all earlier fencing tokens is derived; give every member the same',
+    fallback: 'the clock, for a cluster of one; several members are not raised',
+    accepted: 'a time like 2027-01-31T14:05:00Z',
+  },
+  {
+    name: 'exact-revision',
+    aliases: [],
+    isSwitch: true,
+    help: 'continue from the restored revision, which repeats later revisions and fencing tokens',
+    fallback: undefined,
+    accepted: 'no value',
+  },
+  {
     name: 'bump-revision',
     aliases: [],
-    help: 'add this amount to the revision; it should exceed the number of revisions written after the snapshot; requires -mark-compacted',
-    fallback: '0',
+    help: 'add this amount to the revision instead; it should exceed the number of revisions written after the snapshot; requires -mark-compacted',
+    fallback: 'none',
     accepted: '0 to 4503599627370496',
   },
   {
     name: 'mark-compacted',
     aliases: [],
     isSwitch: true,
-    help: 'reject reads and watches before the new revision; requires -bump-revision',
+    help: 'reject reads and watches before the raised revision',
     fallback: undefined,
     accepted: 'no value',
   },
@@ -110,10 +125,10 @@ hash. FILE may also come from etcd 3.4 to 3.7.`,
     summary: "restore a snapshot into one member's data directory",
     arguments: FILE,
     settings: RESTORE_SETTINGS,
-    example: `raftbase snapshot restore backup.snap -name n1 -data-dir ./data/n1 \\
+    example: `raftbase snapshot restore backup.snap -name n1 -data-dir ./data/n1 -now "$NOW" \\
     -initial-cluster-token restored -initial-advertise-peer-urls http://127.0.0.1:2380 \\
     -initial-cluster n1=http://127.0.0.1:2380,n2=http://127.0.0.1:2382,n3=http://127.0.0.1:2384`,
-    about: `Run the command for each member with the same file, token and initial cluster, then start the
+    about: `Run the command for each member with the same file, token, initial cluster and -now, then start the
 members with those settings. Like a member, it reads them from flags, RAFTBASE_ variables and the
 -config file. The result is a new cluster: its members and those of the old cluster reject
 each other, even if they have the same names. Use a new token for each restore. FILE may also come from etcd

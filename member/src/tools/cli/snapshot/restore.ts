@@ -21,7 +21,6 @@ import { withLayout } from '../../../server/boot/data-layout.ts'
 import { diskCapacityOf } from '../../../server/boot/disk-space.ts'
 import { findStore } from '../../../server/boot/etcd-data.ts'
 import {
-  integerIn,
   listOf,
   literalDataDir,
   parseInitialCluster,
@@ -37,10 +36,18 @@ import { type FileRequest, readFileRequest, runLocalCommand } from '../local-com
 import { withLocalSnapshot } from '../../../server/backup/local-snapshot.ts'
 import { shellWord } from '../output/shell-word.ts'
 import { renderPairs } from '../output/table.ts'
+import { readRaise } from './raise.ts'
 
-/** This is half of the safe integers. No real revision comes near the other half. */
-const BUMP_MAX = 2 ** 52
 const ADVERTISED = 'initial-advertise-peer-urls'
+/** A restore with none of these settings may be meant for a program that embeds the store. */
+const SERVER_SETTINGS = [
+  'initial-cluster',
+  'initial-cluster-token',
+  'membership-file',
+  'config',
+  'peer-url',
+  ADVERTISED,
+]
 
 type RestoreRequest = RestoreTarget & FileRequest
 
@@ -69,21 +76,12 @@ export function readRestoreTarget(flags: CommandFlags): RestoreTarget {
   for (const { field, meant } of etcdVariables(process.env, (one) => !lacks(flags, one))) {
     flags.warn(`${field}: ignored, because it is a variable of etcd: set ${meant} instead`)
   }
-  const raiseRevisionBy = flags.read('bump-revision', 0, integerIn(0, BUMP_MAX))
-  const compacts = flags.isGiven('mark-compacted')
-  if (raiseRevisionBy > 0 !== compacts) {
-    const [field, other] = compacts
-      ? ['-mark-compacted', '-bump-revision']
-      : ['-bump-revision', '-mark-compacted']
-    flags.refuse({ field, reason: `is given without ${other}` })
-  }
   return {
     directory: readDataDir(flags, name),
     name,
     token: flags.read('initial-cluster-token', listed?.token ?? DEFAULT_TOKEN, parseToken),
     members,
-    raiseRevisionBy,
-    compacts,
+    ...readRaise(flags, members.length),
     ifBlank: flags.isGiven('if-blank'),
   }
 }
@@ -204,12 +202,11 @@ function describe(request: RestoreRequest, { identity, source, revision }: Resto
   ])
 }
 
-/** Returns the line with the command that starts the restored member. */
+/** Says how to start the restored member. */
 export function describeStart(flags: CommandFlags, target: RestoreTarget): string {
   const { directory, name, token, members } = target
-  if (isInInstance(process.env) && members.length === 1) {
-    return `Start one instance with RAFTBASE_DATA_DIR=${shellWord(directory)}, and then the others with empty data directories.\n`
-  }
+  const library = `Start one instance with RAFTBASE_DATA_DIR=${shellWord(directory)}, and then any others with empty data directories.\n`
+  if (isInInstance(process.env) && members.length === 1) return library
   const { peerUrls } = members.find((member) => member.name === name)!
   // A member can advertise a host name, but cannot listen on one.
   const canListen = peerUrls.every((url) => parsePeerListenUrl(url).ok)
@@ -228,5 +225,7 @@ export function describeStart(flags: CommandFlags, target: RestoreTarget): strin
     fileFlag('membership-file') ??
       `-initial-cluster-token ${shellWord(token)} -initial-cluster ${shellWord(describeInitialCluster(members))}`,
   ]
-  return `Start it with: raftbase ${words.filter((word) => word !== undefined).join(' ')}\n`
+  const server = `Start it with: raftbase ${words.filter((word) => word !== undefined).join(' ')}\n`
+  if (SERVER_SETTINGS.some((setting) => flags.isGiven(setting))) return server
+  return `If your program calls openCluster():\n  ${library}If you run raftbase as a server:\n  ${server}`
 }
