@@ -81,6 +81,10 @@ interface ErrorOptionsWithDetails {
 export class RaftbaseError extends Error {
   readonly code: ErrorCode
   readonly details: Readonly<Record<string, unknown>>
+  /** The method of the library that failed, such as `kv.put`. */
+  declare readonly call?: string
+  /** The call's key, prefix or name. It is not enumerable, so that session IDs stay out of logs. */
+  declare readonly key?: string | Uint8Array | undefined
 
   constructor(code: ErrorCode, message: string, options: ErrorOptionsWithDetails = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause })

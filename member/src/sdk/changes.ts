@@ -95,15 +95,15 @@ export function checkWatchOptions(options: WatchOptions): void {
 /** Closes the watches that a program has dropped without ending them. */
 const ABANDONED = new FinalizationRegistry<Watch>((watch) => watch.close())
 
-/** Starts a watch at once. Its errors are reported only to the reader, unless they pass `isEnd`. */
+/** Starts a watch at once. Its error goes to the reader, or to `onError`, which may throw one. */
 export function changesOf(
   rpc: RpcClient,
   keys: Keys,
   options: WatchOptions,
-  isEnd: (error: unknown) => boolean = () => false,
+  onError?: (error: unknown) => void,
 ): AsyncGenerator<Change, void, void> {
   const watch = new Watch(rpc, keys, options)
-  return readerOf(watch, drain(watch, isEnd))
+  return readerOf(watch, drain(watch, onError))
 }
 
 /** Closes the watch when `changes`, which reads from it, is ended or dropped. */
@@ -128,12 +128,13 @@ export function readerOf<T>(
 
 async function* drain(
   watch: Watch,
-  isEnd: (error: unknown) => boolean,
+  onError: ((error: unknown) => void) | undefined,
 ): AsyncGenerator<Change, void, void> {
   try {
     for (let taken = await watch.take(); taken.length > 0; taken = await watch.take()) yield* taken
   } catch (error) {
-    if (!isEnd(error)) throw error
+    if (onError === undefined) throw error
+    onError(error)
   }
 }
 

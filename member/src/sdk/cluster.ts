@@ -41,7 +41,7 @@ import {
   type Validator,
   NAME,
 } from './options.ts'
-import { ownCloseOf, quietAtClose } from './own-close.ts'
+import { ownCloseOf } from './own-close.ts'
 import { type Partitions, PartitionSets, type PartitionsOptions } from './partitions/partitions.ts'
 import type { HeldPartition } from './partitions/runs.ts'
 import { Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
@@ -59,6 +59,8 @@ import {
 import { TOPIC } from './topics/layout.ts'
 import { Publisher } from './topics/publisher.ts'
 import { subscribe, type Subscription, type TopicOptions } from './topics/subscription.ts'
+import { named } from './tracing/call-errors.ts'
+import { runCall, runStep, runUntraced } from './tracing/calls.ts'
 
 /** The calls that every member and client has. After `close`, they reject with SHUTTING_DOWN. */
 export class Cluster {
@@ -87,7 +89,7 @@ export class Cluster {
     this.registration = new Registration(rpc, { name: holder, kind })
     this.#partitionSets = new PartitionSets(rpc, this.registration)
     this.kv = new Keys(rpc)
-    this.#publisher = new Publisher(rpc, this.kv)
+    this.#publisher = new Publisher(rpc, new Keys(rpc, undefined, runStep))
     this.#mirrors = new Mirrors(rpc, this.locks.closed)
   }
 
@@ -108,7 +110,11 @@ export class Cluster {
    */
   watch(options: WatchOptions = {}): AsyncGenerator<Change, void, void> {
     checkWatchOptions(options)
-    return changesOf(this.#rpc, this.kv, options, ownCloseOf(this.#rpc))
+    const isOwnClose = ownCloseOf(this.#rpc)
+    const call = { name: 'watch', target: options.key ?? options.prefix, options }
+    return changesOf(this.#rpc, this.kv, options, (error) => {
+      if (!isOwnClose(error)) throw named(error, call)
+    })
   }
 
   /**
@@ -119,7 +125,9 @@ export class Cluster {
    * const isEnabled = flags.get('flags/search').value === 'on'
    */
   mirror(options: MirrorOptions): Promise<Mirror> {
-    return quietAtClose(this.#rpc, () => this.#mirrors.open(options))
+    return runCall(this.#rpc, { name: 'mirror', target: options, options }, () =>
+      this.#mirrors.open(options),
+    )
   }
 
   /**
@@ -131,7 +139,7 @@ export class Cluster {
    * await cluster.publish('chat/lobby', { from: 'ada', text: 'hello' })
    */
   publish(topic: string, message: Value, options: CallOptions = {}): Promise<Written> {
-    return quietAtClose(this.#rpc, async () => {
+    return runCall(this.#rpc, { name: 'publish', target: topic, options }, async () => {
       checkArgument('publish', 'topic', topic, TOPIC)
       checkOptions('publish', options, CALL_VALIDATORS)
       return this.#publisher.publish(topic, message, options)
@@ -168,7 +176,9 @@ export class Cluster {
    * })
    */
   lead<T>(name: string, work: Work<T>, options: TenureOptions = {}): Promise<T> {
-    return quietAtClose(this.#rpc, () => this.#lead(name, work, options))
+    return runUntraced(this.#rpc, { name: 'lead', target: name, options }, () =>
+      this.#lead(name, work, options),
+    )
   }
 
   async #lead<T>(name: string, work: Work<T>, options: TenureOptions): Promise<T> {
@@ -203,7 +213,7 @@ export class Cluster {
    * await cluster.lock('invoice/17', ({ kv }) => kv.put('invoices/17', 'paid'), { timeoutMs: 5000 })
    */
   lock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<T> {
-    return quietAtClose(this.#rpc, async () => {
+    return runUntraced(this.#rpc, { name: 'lock', target: name, options }, async () => {
       checkLockArguments('lock', name, work, options)
       return this.#runOnce(lockClaim(name), work, options)
     })
@@ -218,7 +228,7 @@ export class Cluster {
    * if (!acquired) console.log('another instance is cleaning up')
    */
   tryLock<T>(name: string, work: Work<T>, options: LockOptions = {}): Promise<TryLockResult<T>> {
-    return quietAtClose(this.#rpc, async () => {
+    return runUntraced(this.#rpc, { name: 'tryLock', target: name, options }, async () => {
       checkLockArguments('tryLock', name, work, options)
       const { signal, ttlSeconds, holder, timeoutMs = TIMEOUT_MS } = options
       const claim = { ...lockClaim(name), isTry: true } as const
@@ -246,7 +256,7 @@ export class Cluster {
     work: Work<T>,
     options: LockOptions = {},
   ): Promise<T> {
-    return quietAtClose(this.#rpc, async () => {
+    return runUntraced(this.#rpc, { name: 'semaphore', target: name, options }, async () => {
       checkArgument('semaphore', 'permits', permits, PERMITS)
       checkLockArguments('semaphore', name, work, options)
       const subject = `a permit of the semaphore ${JSON.stringify(name)}`
@@ -270,7 +280,7 @@ export class Cluster {
     work: (tick: Tick) => unknown,
     options: ScheduleOptions = {},
   ): Promise<void> {
-    return quietAtClose(this.#rpc, async () => {
+    return runUntraced(this.#rpc, { name: 'schedule', target: name, options }, async () => {
       await new Schedule(this.#rpc, { name, cron, work, options }).run(this.locks)
     })
   }
@@ -280,9 +290,11 @@ export class Cluster {
    * @example
    * for (const { name, address } of await cluster.instances()) console.log(name, address)
    */
-  async instances(options: CallOptions = {}): Promise<Instance[]> {
-    checkOptions('instances', options, CALL_VALIDATORS)
-    return listInstances(this.#rpc, this.registration, options)
+  instances(options: CallOptions = {}): Promise<Instance[]> {
+    return runCall(this.#rpc, { name: 'instances', options }, async () => {
+      checkOptions('instances', options, CALL_VALIDATORS)
+      return listInstances(this.#rpc, this.registration, options)
+    })
   }
 
   /**
@@ -305,7 +317,7 @@ export class Cluster {
    * await cluster.register({ address: 'http://10.0.0.7:3000', data: { zone: 'a' } })
    */
   register(options: InstanceOptions & CallOptions = {}): Promise<Instance> {
-    return quietAtClose(this.#rpc, async () => {
+    return runCall(this.#rpc, { name: 'register', options }, async () => {
       checkOptions('register', options, { ...INSTANCE_VALIDATORS, ...CALL_VALIDATORS })
       const { signal, timeoutMs, ...fields } = options
       const checked = { ...fields, data: copyOfData(fields.data) }
@@ -332,7 +344,9 @@ export class Cluster {
     work: (held: HeldPartition) => unknown,
     options: PartitionsOptions = {},
   ): Promise<Partitions> {
-    return quietAtClose(this.#rpc, () => this.#partitionSets.join({ name, count, work, options }))
+    return runUntraced(this.#rpc, { name: 'partitions', target: name, options }, () =>
+      this.#partitionSets.join({ name, count, work, options }),
+    )
   }
 
   /**
@@ -363,9 +377,11 @@ export class Cluster {
    * @example
    * for (const { name, clientUrls } of await cluster.members()) console.log(name, clientUrls)
    */
-  async members(options: CallOptions = {}): Promise<ClusterMember[]> {
-    checkOptions('members', options, CALL_VALIDATORS)
-    return listMembers(this.#rpc, options)
+  members(options: CallOptions = {}): Promise<ClusterMember[]> {
+    return runCall(this.#rpc, { name: 'members', options }, async () => {
+      checkOptions('members', options, CALL_VALIDATORS)
+      return listMembers(this.#rpc, options)
+    })
   }
 
   /**
@@ -374,11 +390,13 @@ export class Cluster {
    * @example
    * await cluster.removeMember('n4')
    */
-  async removeMember(member: string, options: CallOptions = {}): Promise<void> {
-    checkArgument('removeMember', 'member', member, MEMBER)
-    checkOptions('removeMember', options, CALL_VALIDATORS)
-    const timeout = new CallTimeout(this.#rpc, options)
-    await this.remove(idToRemove(await this.members(timeout.call), member), timeout)
+  removeMember(member: string, options: CallOptions = {}): Promise<void> {
+    return runCall(this.#rpc, { name: 'removeMember', options }, async () => {
+      checkArgument('removeMember', 'member', member, MEMBER)
+      checkOptions('removeMember', options, CALL_VALIDATORS)
+      const timeout = new CallTimeout(this.#rpc, options)
+      await this.remove(idToRemove(await listMembers(this.#rpc, timeout.call), member), timeout)
+    })
   }
 
   /**
@@ -387,11 +405,13 @@ export class Cluster {
    * @example
    * const leader = await cluster.transferLeadership('n2')
    */
-  async transferLeadership(member?: string, options: CallOptions = {}): Promise<ClusterMember> {
-    if (member !== undefined) checkArgument('transferLeadership', 'member', member, MEMBER)
-    checkOptions('transferLeadership', options, CALL_VALIDATORS)
-    const timeout = new CallTimeout(this.#rpc, options)
-    return moveLeader(this.#rpc, { to: member, access: this.#access }, timeout)
+  transferLeadership(member?: string, options: CallOptions = {}): Promise<ClusterMember> {
+    return runCall(this.#rpc, { name: 'transferLeadership', options }, async () => {
+      if (member !== undefined) checkArgument('transferLeadership', 'member', member, MEMBER)
+      checkOptions('transferLeadership', options, CALL_VALIDATORS)
+      const timeout = new CallTimeout(this.#rpc, options)
+      return moveLeader(this.#rpc, { to: member, access: this.#access }, timeout)
+    })
   }
 
   /** @internal */

@@ -3,9 +3,11 @@
 
 import { Buffer } from 'node:buffer'
 import { inspect, types } from 'node:util'
+import { asBuffer } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { KeyValue } from '../wire/mvcc.gen.ts'
 import { jsonText } from './json-value.ts'
+import { defineValue } from './value-fields.ts'
 
 export type Json =
   | string
@@ -45,13 +47,32 @@ export function valueBytes(value: Value, field = 'value'): Uint8Array {
   })
 }
 
-/** A key that exists, as it was at one revision of the store. */
+/**
+ * A key that exists, as it was at one revision of the store. JSON, copies and deep comparisons see
+ * all its fields except `bytes` and `keyBytes`.
+ */
 export class Entry {
+  declare readonly key: string
+  /** The value, decoded as UTF-8. */
+  declare readonly value: string
+  /** The bytes in Base64. Only a value that is not valid UTF-8 has this field. */
+  declare readonly base64?: string
+  /** The revision of the key's last change. Pass it as `ifRevision` for a compare-and-swap. */
+  declare readonly revision: number
+  /** The revision at which the key was created. */
+  declare readonly createRevision: number
+  /** The number of writes to the key, starting at 1 when it is created. */
+  declare readonly version: number
   readonly #kv: KeyValue
 
   /** @internal */
   constructor(kv: KeyValue) {
     this.#kv = kv
+    this.key = asBuffer(kv.key).toString()
+    defineValue(this, kv.value)
+    this.revision = kv.modRevision
+    this.createRevision = kv.createRevision
+    this.version = kv.version
   }
 
   /** @internal */
@@ -59,17 +80,8 @@ export class Entry {
     return this.#kv
   }
 
-  get key(): string {
-    return textOf(this.#kv.key)
-  }
-
   get keyBytes(): Uint8Array {
     return this.#kv.key
-  }
-
-  /** The value, decoded as UTF-8. */
-  get value(): string {
-    return textOf(this.#kv.value)
   }
 
   get bytes(): Uint8Array {
@@ -87,25 +99,19 @@ export class Entry {
     return JSON.parse(this.value)
   }
 
-  /** The revision of the key's last change. Pass it as `ifRevision` for a compare-and-swap. */
-  get revision(): number {
-    return this.#kv.modRevision
+  /** @internal */
+  decode(encoding: 'utf8' | 'base64'): string {
+    return asBuffer(this.#kv.value).toString(encoding)
   }
 
-  /** The revision at which the key was created. */
-  get createRevision(): number {
-    return this.#kv.createRevision
+  /** @internal Without it, the library would refuse to store an object with private fields. */
+  toJSON(): object {
+    return Object.fromEntries(Object.entries(this))
   }
 
-  /** The number of writes to the key, starting at 1 when it is created. */
-  get version(): number {
-    return this.#kv.version
-  }
-
-  /** @internal Returns the fields that `console.log` prints. */
+  /** @internal `console.log` would not call a getter. */
   [inspect.custom](): object {
-    const { key, value, revision } = this
-    return { key, value, revision }
+    return this.toJSON()
   }
 }
 
@@ -118,7 +124,3 @@ export interface Missing {
 }
 
 export const MISSING: Missing = Object.freeze({ value: undefined, bytes: undefined, revision: 0 })
-
-function textOf({ buffer, byteOffset, length }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, length).toString()
-}

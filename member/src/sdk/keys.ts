@@ -58,8 +58,9 @@ import {
   NAME,
   REVISION,
 } from './options.ts'
-import { quietAtClose } from './own-close.ts'
 import { readPages, restOf } from './pages.ts'
+import { fromWork } from './tracing/call-errors.ts'
+import { runCall } from './tracing/calls.ts'
 import { OrderedReader, type Read, Transaction } from './transaction.ts'
 import { TRIM_HISTORY } from './trim-history.ts'
 import { type KeyWrite, operationsOf } from './write-list.ts'
@@ -189,9 +190,11 @@ export class Keys {
   readonly #ownership: LockOwnership | undefined
   readonly #conflictQueues: ConflictQueues = new Map()
   readonly #expiring: ExpiringKeys
+  readonly #run: typeof runCall
 
   /** @internal With `ownership`, every write fails with LOCK_LOST once the lock is lost. */
-  constructor(rpc: RpcClient, ownership?: LockOwnership) {
+  constructor(rpc: RpcClient, ownership?: LockOwnership, run = runCall) {
+    this.#run = run
     this.#rpc = rpc
     this.#ownership = ownership
     this.#expiring = new ExpiringKeys(rpc, ownership)
@@ -203,11 +206,12 @@ export class Keys {
    * @example
    * const { value, revision } = await cluster.kv.get('config/limit')
    */
-  async get(key: Key, options: ReadOptions = {}): Promise<Entry | Missing> {
-    checkOptions('kv.get', options, READ_VALIDATORS)
-    const request = newRangeRequest({ key: keyBytes(key), ...readFields(options) })
-    const { kvs } = await this.#range(request, request, options)
-    return kvs[0] === undefined ? MISSING : new Entry(kvs[0])
+  get(key: Key, options: ReadOptions = {}): Promise<Entry | Missing> {
+    return this.#run(this.#rpc, { name: 'kv.get', target: key, options }, () => {
+      checkOptions('kv.get', options, READ_VALIDATORS)
+      const request = newRangeRequest({ key: keyBytes(key), ...readFields(options) })
+      return this.#range(request, request, options).then(entryOf)
+    })
   }
 
   /**
@@ -243,7 +247,9 @@ export class Keys {
     yield* readPages(
       (request) =>
         isOrdered
-          ? this.#range(request, { key: bytes, rangeEnd }, options)
+          ? this.#run(this.#rpc, { name: 'kv.list', target: prefix, options }, () =>
+              this.#range(request, { key: bytes, rangeEnd }, options),
+            )
           : this.#rpc.call(RANGE, request, options),
       after === undefined ? range : restOf(range, keyBytes(after, 'after')),
       { limit, allowsChanges: options.compacted === 'continue' },
@@ -257,7 +263,7 @@ export class Keys {
    * await cluster.kv.put('sessions/42', { user: 'ada' }, { ttlSeconds: 1800 })
    */
   put(key: Key, value: Value, options: PutOptions = {}): Promise<Written> {
-    return quietAtClose(this.#rpc, async () => {
+    return this.#run(this.#rpc, { name: 'kv.put', target: key, options }, async () => {
       checkOptions('kv.put', options, PUT_VALIDATORS)
       const { ttlSeconds, disposable, ifRevision, keepTtl: ignoreLease = false } = options
       if (ignoreLease) checkArgument('kv.put', 'ttlSeconds', ttlSeconds, absentBeside('keepTtl'))
@@ -283,9 +289,11 @@ export class Keys {
    * @example
    * const remainingMs = (await cluster.kv.expiry('sessions/42'))?.remainingMs
    */
-  async expiry(key: Key, options: CallOptions = {}): Promise<Expiry | undefined> {
-    checkOptions('kv.expiry', options, CALL_VALIDATORS)
-    return this.#expiring.expiry(keyBytes(key), options)
+  expiry(key: Key, options: CallOptions = {}): Promise<Expiry | undefined> {
+    return this.#run(this.#rpc, { name: 'kv.expiry', target: key, options }, async () => {
+      checkOptions('kv.expiry', options, CALL_VALIDATORS)
+      return this.#expiring.expiry(keyBytes(key), options)
+    })
   }
 
   /**
@@ -295,7 +303,7 @@ export class Keys {
    * const isActive = (await cluster.kv.touch('sessions/42', { ttlSeconds: 1800 })) !== undefined
    */
   touch(key: Key, options: TouchOptions): Promise<Expiry | undefined> {
-    return quietAtClose(this.#rpc, async () => {
+    return this.#run(this.#rpc, { name: 'kv.touch', target: key, options }, async () => {
       checkOptions('kv.touch', options, TOUCH_VALIDATORS)
       checkArgument('kv.touch', 'ttlSeconds', options.ttlSeconds, TTL)
       return this.#expiring.touch(keyBytes(key), options.ttlSeconds, options)
@@ -310,7 +318,7 @@ export class Keys {
    * if (value > 100) console.log(`try again in ${expiry?.remainingMs} ms`)
    */
   increment(key: Key, options: IncrementOptions = {}): Promise<Incremented> {
-    return quietAtClose(this.#rpc, async () => {
+    return this.#run(this.#rpc, { name: 'kv.increment', target: key, options }, async () => {
       checkOptions('kv.increment', options, INCREMENT_VALIDATORS)
       const { by = 1, ttlSeconds, disposable } = options
       return this.#expiring.increment({ key: keyBytes(key), by, ttlSeconds, disposable }, options)
@@ -324,7 +332,7 @@ export class Keys {
    * const { count } = await cluster.kv.delete({ prefix: 'drafts/' })
    */
   delete(key: Key | { readonly prefix: Key }, options: WriteOptions = {}): Promise<Deleted> {
-    return quietAtClose(this.#rpc, async () => {
+    return this.#run(this.#rpc, { name: 'kv.delete', target: key, options }, async () => {
       checkOptions('kv.delete', options, WRITE_VALIDATORS)
       checkArgument('kv.delete', 'key', key, DELETED)
       const isOne = isKey(key)
@@ -357,7 +365,7 @@ export class Keys {
    * ])
    */
   write(writes: readonly KeyWrite[], options: CallOptions = {}): Promise<Written> {
-    return quietAtClose(this.#rpc, async () => {
+    return this.#run(this.#rpc, { name: 'kv.write', options }, async () => {
       checkOptions('kv.write', options, CALL_VALIDATORS)
       const { compares, operations, lifetimes } = operationsOf(writes)
       const { revision } = await this.#writeIf(compares, operations, options, lifetimes)
@@ -371,10 +379,12 @@ export class Keys {
    * @example
    * await cluster.kv.trimHistory('ledger')
    */
-  async trimHistory(name: string, options: CallOptions = {}): Promise<void> {
-    checkArgument('kv.trimHistory', 'name', name, NAME)
-    checkOptions('kv.trimHistory', options, CALL_VALIDATORS)
-    await this.#rpc.call(TRIM_HISTORY, { name }, options)
+  trimHistory(name: string, options: CallOptions = {}): Promise<void> {
+    return this.#run(this.#rpc, { name: 'kv.trimHistory', target: name, options }, async () => {
+      checkArgument('kv.trimHistory', 'name', name, NAME)
+      checkOptions('kv.trimHistory', options, CALL_VALIDATORS)
+      await this.#rpc.call(TRIM_HISTORY, { name }, options)
+    })
   }
 
   /**
@@ -394,7 +404,9 @@ export class Keys {
     work: (transaction: Transaction) => Promise<T> | T,
     options: CallOptions = {},
   ): Promise<T> {
-    return quietAtClose(this.#rpc, () => this.#transaction(work, options))
+    return this.#run(this.#rpc, { name: 'kv.transaction', options }, () =>
+      this.#transaction(work, options),
+    )
   }
 
   async #transaction<T>(
@@ -410,14 +422,14 @@ export class Keys {
     )
     const { read } = reader
     for (let nextRead = read; ; ) {
-      const transaction = new Transaction(nextRead)
+      const transaction = new Transaction(nextRead, options)
       nextRead = read
       reader.isStale = false
       let result: T
       try {
         result = await retries.run(() => work(transaction))
       } catch (error) {
-        if (!reader.isStale && !transaction.isOutdatedBy(error)) throw error
+        if (!reader.isStale && !transaction.isOutdatedBy(error)) throw fromWork(error)
         await retries.afterConflict(undefined)
         continue
       }
@@ -442,11 +454,8 @@ export class Keys {
 
   async #read(key: Uint8Array, revision: number | undefined, options: CallOptions) {
     const request = newRangeRequest({ key, ...readFields({ revision }) })
-    const { kvs, header } = await this.#range(request, request, options)
-    return {
-      entry: kvs[0] === undefined ? MISSING : new Entry(kvs[0]),
-      revision: header?.revision ?? 0,
-    }
+    const response = await this.#range(request, request, options)
+    return { entry: entryOf(response), revision: response.header?.revision ?? 0 }
   }
 
   /** Local reads and reads of a past revision have no place in the order of calls. */
@@ -526,6 +535,10 @@ function readAfter(failed: TxnResponse, compares: readonly Compare[], read: Read
     const found = foundAt(failed, position)
     return { entry: found === undefined ? MISSING : new Entry(found), revision }
   }
+}
+
+function entryOf({ kvs }: RangeResponse): Entry | Missing {
+  return kvs[0] === undefined ? MISSING : new Entry(kvs[0])
 }
 
 function isKey(value: Key | { readonly prefix: Key }): value is Key {

@@ -13,6 +13,8 @@ import { isNested, type LockIdentity, runHolding, warnIfNested } from './lock-ne
 import { LockQueue, type Ticket } from './lock-queue.ts'
 import { CALL_VALIDATORS, isWhole, type Validators } from './options.ts'
 import { abortWith, longPause, unlessAborted } from './signals.ts'
+import { fromWork } from './tracing/call-errors.ts'
+import { LOCK_WAITS } from './tracing/channels.ts'
 
 export const TTL_SECONDS = 10
 /** Members refuse a longer lease. */
@@ -130,12 +132,14 @@ export class LockManager {
     options: LockOptions,
   ): Promise<Outcome<T>> {
     const { path, subject } = claim
-    const { lease, ticket, revision } = await this.#acquire(claim, options)
+    const { lease, ticket, revision } = await (LOCK_WAITS.hasSubscribers
+      ? this.#acquireTraced(claim, options)
+      : this.#acquire(claim, options))
     const acquisition = { subject, lease, ownership: ticket, revision }
     const lock = new HeldLock(this.#rpc, acquisition, options.signal)
     const result = await runHolding({ clusterId: ticket.clusterId, path }, () => work(lock)).then(
       (value) => ({ value }),
-      (error: unknown) => ({ error }),
+      (error: unknown) => ({ error: fromWork(error) }),
     )
     if ('error' in result) {
       // LOCK_LOST may come from another lock, or from a fenced write that noticed the loss first.
@@ -164,6 +168,24 @@ export class LockManager {
     this.#rpc.isClosing = true
     this.#closing.abort(closedError())
     return this.suspend()
+  }
+
+  /** Subscribers do not get the lease, and a lock that `tryLock` finds taken is no error to them. */
+  async #acquireTraced(claim: Claim, options: LockOptions): Promise<Acquired> {
+    const { path, isTry } = claim
+    const slash = path.indexOf('/')
+    const message = { call: isTry ? 'tryLock' : path.slice(0, slash), key: path.slice(slash + 1) }
+    let acquired: Acquired | undefined
+    await LOCK_WAITS.tracePromise(async () => {
+      try {
+        acquired = await this.#acquire(claim, options)
+      } catch (error) {
+        if (!(error instanceof LockTaken)) throw error
+      }
+      return { acquired: acquired !== undefined }
+    }, message)
+    if (acquired === undefined) throw new LockTaken()
+    return acquired
   }
 
   /** Waits for the lock, also while there is no majority or a new cluster is incomplete. */

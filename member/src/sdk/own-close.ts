@@ -14,20 +14,7 @@ export function ownCloseOf(rpc: RpcClient): (error: unknown) => boolean {
   return (error) => wasOpen && rpc.isClosed && rpc.failure === undefined && isTransient(error)
 }
 
-/**
- * Settles as `call` does, but a rejection that the program's own `close` or `leave` has caused
- * counts as handled. A call that begins after the close has finished is a mistake, and stays loud.
- */
-export function quietAtClose<T>(rpc: RpcClient, call: () => Promise<T>): Promise<T> {
-  const wasOpen = !rpc.isClosed
-  const result: Promise<T> = call().catch((error: unknown) => {
-    // A program that awaits the call still gets the error.
-    if (wasOpen && followsFromClose(rpc, error)) result.catch(() => undefined)
-    throw error
-  })
-  return result
-}
-
+/** Returns true if the program's own `close` or `leave` has caused this error. */
 export function followsFromClose({ isClosing, failure }: RpcClient, error: unknown): boolean {
   if (failure !== undefined || !(error instanceof RaftbaseError)) return false
   if (error.code === 'LOCK_LOST') return isClosing || error.details['reason'] === 'released'

@@ -3,6 +3,7 @@
 // sent.
 
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
+import type { CallOptions } from '../client/channel.ts'
 import {
   type Compare,
   newDeleteRangeRequest,
@@ -15,6 +16,7 @@ import { unchanged } from './compares.ts'
 import type { Lifetime, Lifetimes } from './expiring-keys.ts'
 import { TTL } from './expiry.ts'
 import { absentBeside, checkArgument, checkOptions, FLAG, type Validator } from './options.ts'
+import { named } from './tracing/call-errors.ts'
 
 const NO_OPTIONS: Validator = {
   accepted:
@@ -30,6 +32,7 @@ export type Read = (
 /** The argument of the work of `kv.transaction`. */
 export class Transaction {
   readonly #read: Read
+  readonly #options: CallOptions
   readonly #compares = new Map<string, Compare>()
   readonly #writes = new Map<string, RequestOp>()
   readonly #lifetimes = new Map<PutRequest, Lifetime>()
@@ -38,8 +41,9 @@ export class Transaction {
   readonly #compactedReads = new Set<unknown>()
 
   /** @internal */
-  constructor(read: Read) {
+  constructor(read: Read, options: CallOptions = {}) {
     this.#read = read
+    this.#options = options
   }
 
   /**
@@ -51,7 +55,8 @@ export class Transaction {
     this.#mustBeOpen()
     checkArgument('transaction.get', 'options', options, NO_OPTIONS)
     const bytes = keyBytes(key)
-    const { entry } = await this.#readAtFixedRevision(bytes).catch((error: unknown) => {
+    const { entry } = await this.#readAtFixedRevision(bytes).catch((cause: unknown) => {
+      const error = named(cause, { name: 'transaction.get', target: key, options: this.#options })
       if (hasCode(error, 'REVISION_COMPACTED')) this.#compactedReads.add(error)
       throw error
     })

@@ -17,7 +17,7 @@ test('errors carry the limit in their details, for both embedded and connected p
   for (const { kv } of [member, outside] satisfies readonly Cluster[]) {
     await expect(kv.put('a', 'x'.repeat(2 * REQUEST_BYTES))).rejects.toMatchObject({
       code: 'REQUEST_TOO_LARGE',
-      message: `the request is larger than ${kv === member.kv ? 'maxRequestBytes' : '-max-request-bytes'}`,
+      message: `kv.put: the request is larger than ${kv === member.kv ? 'maxRequestBytes' : '-max-request-bytes'}`,
       details: { limitBytes: REQUEST_BYTES },
     })
     await expect(kv.get('a', { revision: revision + 5 })).rejects.toMatchObject({

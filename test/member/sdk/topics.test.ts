@@ -197,13 +197,13 @@ test('close ends subscribe, watchInstances and watch without an error, but not l
   await program.pass(0)
   await cluster.close()
   const ended = { value: { done: true } }
-  const closed = {
+  const closed = (call: string) => ({
     code: 'SHUTTING_DOWN',
-    message: "this program's member or client has been closed",
-  }
+    message: `${call}: this program's member or client has been closed`,
+  })
   expect(await ends).toMatchObject([ended, ended, ended])
-  await expect(cluster.watch().next()).rejects.toMatchObject(closed)
-  await expect(cluster.subscribe('t').next()).rejects.toMatchObject(closed)
+  await expect(cluster.watch().next()).rejects.toMatchObject(closed('watch'))
+  await expect(cluster.subscribe('t').next()).rejects.toMatchObject(closed('subscribe'))
   await expect(cluster.watchInstances().next()).rejects.toMatchObject({ code: 'SHUTTING_DOWN' })
 })
 

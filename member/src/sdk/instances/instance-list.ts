@@ -9,6 +9,8 @@ import type { RpcClient } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import type { Entry, Json } from '../entry.ts'
 import { Keys } from '../keys.ts'
+import { named } from '../tracing/call-errors.ts'
+import { runStep } from '../tracing/calls.ts'
 import { ownCloseOf } from '../own-close.ts'
 import { abortWith } from '../signals.ts'
 import { followPrefix } from './follow-prefix.ts'
@@ -46,7 +48,7 @@ export async function listInstances(
   const timeoutMs = await self.waitForFirstAttempt(options)
   const records = new Records()
   const listing = { prefix: INSTANCE_PREFIX, signal: options.signal, timeoutMs }
-  for await (const entry of new Keys(rpc).list(listing)) records.put(entry)
+  for await (const entry of new Keys(rpc, undefined, runStep).list(listing)) records.put(entry)
   return records.list(self.id)
 }
 
@@ -86,7 +88,7 @@ async function* followInstances(
       last = text
     }
   } catch (error) {
-    if (!isOwnClose(error)) throw error
+    if (!isOwnClose(error)) throw named(error, { name: 'watchInstances', options: { signal } })
   } finally {
     ended.abort()
   }

@@ -28,7 +28,8 @@ import {
   FUNCTION,
   type Validators,
 } from '../options.ts'
-import { followsFromClose, quietAtClose } from '../own-close.ts'
+import { followsFromClose } from '../own-close.ts'
+import { runCall } from '../tracing/calls.ts'
 
 /** A program that could not fire a timer retries after this time. */
 const TICK_RETRY_MS = 1000
@@ -65,6 +66,8 @@ export interface MachineHost {
  * MACHINE_DIVERGED or MACHINE_DAMAGED, `closed` and every call reject with the reason.
  */
 export class Machine<State, Command, Result> {
+  /** The name in the machine's definition. */
+  readonly name: string
   readonly #host: MachineHost
   readonly #seniority: Seniority | undefined
   readonly #knownVersion: number
@@ -146,6 +149,7 @@ export class Machine<State, Command, Result> {
       onFailure,
     })
     const seniority = roster && new Seniority({ ...parts, roster, follower, checkpoints, changed })
+    this.name = definition.name
     this.#host = host
     this.#seniority = seniority
     this.#knownVersion = definition.version
@@ -208,7 +212,7 @@ export class Machine<State, Command, Result> {
    * const left = await stock.propose({ count: 2 })
    */
   propose(command: Command, options: CallOptions = {}): Promise<Result> {
-    return quietAtClose(this.#rpc, async () => {
+    return runCall(this.#rpc, { name: 'machine.propose', target: this.name, options }, async () => {
       checkOptions('propose', options, CALL_VALIDATORS)
       return (await this.#proposer.propose(commandLine(command), options)) as Result
     })
@@ -220,13 +224,15 @@ export class Machine<State, Command, Result> {
    * @example
    * const left = await stock.read((state) => state.left)
    */
-  async read<T>(look: (state: State) => T, options: MachineReadOptions = {}): Promise<T> {
-    checkArgument('read', 'look', look, FUNCTION)
-    checkOptions('read', options, MACHINE_READ_VALIDATORS)
-    this.#aborter.signal.throwIfAborted()
-    options.signal?.throwIfAborted()
-    if (options.isLocal !== true) await this.#follower.catchUp(options)
-    return lookAt(this.#replica.state, look)
+  read<T>(look: (state: State) => T, options: MachineReadOptions = {}): Promise<T> {
+    return runCall(this.#rpc, { name: 'machine.read', target: this.name, options }, async () => {
+      checkArgument('read', 'look', look, FUNCTION)
+      checkOptions('read', options, MACHINE_READ_VALIDATORS)
+      this.#aborter.signal.throwIfAborted()
+      options.signal?.throwIfAborted()
+      if (options.isLocal !== true) await this.#follower.catchUp(options)
+      return lookAt(this.#replica.state, look)
+    })
   }
 
   /**
@@ -261,11 +267,17 @@ export class Machine<State, Command, Result> {
    * // Deploy the new version to every program first.
    * await stock.activate()
    */
-  async activate(options: CallOptions = {}): Promise<void> {
-    checkOptions('activate', options, CALL_VALIDATORS)
-    const { deferActivation } = this.#host
-    if (deferActivation === undefined) await this.activateVersion(this.#knownVersion, options)
-    else if (this.#knownVersion > this.version) deferActivation()
+  activate(options: CallOptions = {}): Promise<void> {
+    return runCall(
+      this.#rpc,
+      { name: 'machine.activate', target: this.name, options },
+      async () => {
+        checkOptions('activate', options, CALL_VALIDATORS)
+        const { deferActivation } = this.#host
+        if (deferActivation === undefined) await this.activateVersion(this.#knownVersion, options)
+        else if (this.#knownVersion > this.version) deferActivation()
+      },
+    )
   }
 
   /** @internal */
@@ -283,7 +295,13 @@ export class Machine<State, Command, Result> {
    * @example
    * if (stock.format === 1) await stock.upgrade()
    */
-  async upgrade(options: CallOptions = {}): Promise<void> {
+  upgrade(options: CallOptions = {}): Promise<void> {
+    return runCall(this.#rpc, { name: 'machine.upgrade', target: this.name, options }, () =>
+      this.#upgrade(options),
+    )
+  }
+
+  async #upgrade(options: CallOptions): Promise<void> {
     checkOptions('upgrade', options, CALL_VALIDATORS)
     this.#aborter.signal.throwIfAborted()
     const { clock } = this.#rpc

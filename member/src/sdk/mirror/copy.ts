@@ -16,10 +16,11 @@ class SharedEntry extends Entry {
   /** A view of the bytes would keep their whole response alive. */
   constructor(kv: KeyValue) {
     super({ ...kv, key: new Uint8Array(kv.key), value: new Uint8Array(kv.value) })
+    Object.freeze(this)
   }
 
-  override get value(): string {
-    return (this.#text ??= super.value)
+  override decode(encoding: 'utf8' | 'base64'): string {
+    return encoding === 'utf8' ? (this.#text ??= super.decode(encoding)) : super.decode(encoding)
   }
 
   override get bytes(): Uint8Array {

@@ -1,5 +1,6 @@
 // The API of a mirror, which reads the keys with a prefix from the program's own memory.
 
+import { inspect } from 'node:util'
 import type { RpcClient } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import type { KeyRange } from '../../client/key-order.ts'
@@ -30,8 +31,17 @@ const MIRROR_VALIDATORS: Validators<MirrorOptions> = {
   ...CALL_VALIDATORS,
 }
 
+const ENTRIES: PropertyDescriptor = {
+  enumerable: true,
+  get(this: Mirror) {
+    return [...this]
+  },
+}
+
 /** The keys with a prefix, as they were at one recent revision of the store. */
 export class Mirror {
+  /** The entries in key order. JSON and deep comparisons of a mirror see this field. */
+  declare readonly entries: readonly Entry[]
   readonly #follower: Follower
   readonly #entries: ReadonlyMap<string, Entry>
   readonly #prefix: string
@@ -41,6 +51,7 @@ export class Mirror {
     this.#follower = follower
     this.#entries = follower.copy.entries
     this.#prefix = prefix
+    Object.defineProperty(this, 'entries', ENTRIES)
   }
 
   /** False while the mirror cannot follow the cluster. It then keeps its last values. */
@@ -96,6 +107,12 @@ export class Mirror {
 
   [Symbol.dispose](): void {
     this.close()
+  }
+
+  /** @internal Returns the fields that `console.log` prints. */
+  [inspect.custom](): object {
+    const { isCurrent, revision, entries } = this
+    return { prefix: this.#prefix, isCurrent, revision, entries }
   }
 
   #find(key: Key): Entry | Missing {

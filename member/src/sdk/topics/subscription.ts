@@ -8,6 +8,8 @@ import type { RpcClient } from '../../client/rpc-client.ts'
 import { readerOf, Watch } from '../changes.ts'
 import type { Keys } from '../keys.ts'
 import { ownCloseOf } from '../own-close.ts'
+import { named } from '../tracing/call-errors.ts'
+import { defineValue } from '../value-fields.ts'
 import { isClusterReplaced } from '../watch-stream.ts'
 import { messagesOf, prefixOf, PUBLISHER_ID_LENGTH } from './layout.ts'
 
@@ -29,6 +31,10 @@ export class Message {
   readonly topic: string
   /** The revision of the write. Messages that were written together have the same one. */
   readonly revision: number
+  /** The message, decoded as UTF-8. */
+  declare readonly value: string
+  /** The bytes in Base64. Only a value that is not valid UTF-8 has this field. */
+  declare readonly base64?: string
   readonly #bytes: Buffer
 
   /** @internal */
@@ -36,11 +42,7 @@ export class Message {
     this.topic = topic
     this.revision = revision
     this.#bytes = bytes
-  }
-
-  /** The message, decoded as UTF-8. */
-  get value(): string {
-    return this.#bytes.toString()
+    defineValue(this, bytes)
   }
 
   get bytes(): Uint8Array {
@@ -56,10 +58,19 @@ export class Message {
     return JSON.parse(this.value)
   }
 
-  /** @internal Returns the fields that `console.log` prints. */
+  /** @internal */
+  decode(encoding: 'utf8' | 'base64'): string {
+    return this.#bytes.toString(encoding)
+  }
+
+  /** @internal Without it, the library would refuse to store an object with private fields. */
+  toJSON(): object {
+    return Object.fromEntries(Object.entries(this))
+  }
+
+  /** @internal `console.log` would not call a getter. */
   [inspect.custom](): object {
-    const { topic, value, revision } = this
-    return { topic, value, revision }
+    return this.toJSON()
   }
 }
 
@@ -70,14 +81,14 @@ export function subscribe(
   { topic, signal }: TopicOptions & { readonly topic: string },
 ): Subscription {
   const watch = new Watch(rpc, keys, { prefix: prefixOf(topic), signal })
-  return Object.assign(readerOf(watch, drain(watch, topic, ownCloseOf(rpc))), {
+  return Object.assign(readerOf(watch, drain(watch, { topic, signal }, ownCloseOf(rpc))), {
     started: watch.started,
   })
 }
 
 async function* drain(
   watch: Watch,
-  topic: string,
+  { topic, signal }: TopicOptions & { readonly topic: string },
   isOwnClose: (error: unknown) => boolean,
 ): AsyncGenerator<Message, void, void> {
   const keyLength = Buffer.byteLength(prefixOf(topic)) + PUBLISHER_ID_LENGTH
@@ -93,7 +104,8 @@ async function* drain(
   } catch (error) {
     if (isOwnClose(error)) return
     const isBehind = hasCode(error, 'REVISION_COMPACTED') && !isClusterReplaced(error)
-    throw isBehind ? fellBehind(topic, error) : error
+    const call = { name: 'subscribe', target: topic, options: { signal } }
+    throw named(isBehind ? fellBehind(topic, error) : error, call)
   } finally {
     watch.close()
   }

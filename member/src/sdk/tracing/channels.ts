@@ -1,0 +1,9 @@
+// The library's channels of node:diagnostics_channel. Their names and messages are public API.
+// A message is built only while its channel has a subscriber.
+
+import { channel, tracingChannel } from 'node:diagnostics_channel'
+import type { CallTrace, LockTrace } from './messages.ts'
+
+export const CALLS = tracingChannel<unknown, CallTrace>('raftbase:call')
+export const LOCK_WAITS = tracingChannel<unknown, LockTrace>('raftbase:lock')
+export const CONNECTIONS = channel('raftbase:connection')
