@@ -10,15 +10,16 @@ import { createLogger, type Logger } from '../../../../lib/telemetry/logger.ts'
 import { findStore, refuseEtcdData } from '../../server/boot/etcd-data.ts'
 import { ignoreInGit } from '../../server/boot/ignore-data.ts'
 import { InstanceProbes } from '../../server/discovery/probes.ts'
-import { startMember } from '../../server/boot/server.ts'
+import { type RunningMember, startMember } from '../../server/boot/server.ts'
 import type { MemberConfig } from '../../config/config.ts'
-import { addressOf, PORT_OFFSETS } from '../../server/discovery/addresses.ts'
+import { addressOf, PORT_OFFSETS, urlOf } from '../../server/discovery/addresses.ts'
 import { Agent, type AgentOptions } from '../../server/discovery/agent.ts'
 import { InstanceDirectory } from '../../server/discovery/directory.ts'
 import { GUESSABLE_SECRET } from '../../server/discovery/guessable-secret.ts'
 import { HttpsDiscovery, serveDiscovery } from '../../server/discovery/network.ts'
+import { ownPlace } from '../../server/discovery/place.ts'
 import { ProblemLog } from '../../server/discovery/problems.ts'
-import type { Phase, StopCause } from '../../server/discovery/report.ts'
+import { isServing, type Phase, type StopCause } from '../../server/discovery/report.ts'
 import { Locator, type Route } from '../../server/discovery/route.ts'
 import {
   belongsToCluster,
@@ -33,7 +34,9 @@ import { DiskFileSystem } from '../../store/wal/disk.ts'
 import { startAfterPredecessor } from '../embed/predecessor.ts'
 import { withoutFlags } from '../embed/setting-names.ts'
 import { probeAddresses, seatConfig } from './member-config.ts'
+import { MemberPort } from './member-port.ts'
 import { type Discovery, invalid, type Seating } from './options.ts'
+import type { OwnSeat } from './routed-channel.ts'
 
 export interface InstanceSettings extends Discovery, Seating {
   readonly config: MemberConfig
@@ -42,7 +45,8 @@ export interface InstanceSettings extends Discovery, Seating {
 }
 
 export type FromHost =
-  | { readonly type: 'route'; readonly route: Route; readonly isMember: boolean }
+  | { readonly type: 'route'; readonly route: Route; readonly seat: OwnSeat | undefined }
+  | { readonly type: 'responses'; readonly batch: readonly unknown[] }
   | { readonly type: 'warning'; readonly message: string }
   | { readonly type: 'log'; readonly line: string }
 
@@ -56,6 +60,8 @@ const OUTAGE_MS = 5000
 const LINGERING_MS = 120_000
 
 export class InstanceHost {
+  readonly port: MemberPort
+  #member: RunningMember | undefined
   #phase: Phase = 'running'
   #agent: Agent | undefined
   #lastRoute = ''
@@ -82,6 +88,8 @@ export class InstanceHost {
     this.#settings = settings
     this.#send = send
     this.#log = createLogger({ level, destination })
+    const postMessage = (batch: readonly unknown[]): void => send({ type: 'responses', batch })
+    this.port = new MemberPort({ postMessage }, this.#log)
     this.#create = settings.create
     this.#dataDir = settings.config.dataDir
     this.#localAddress = addressOf(host ?? '127.0.0.1', basePort)
@@ -223,7 +231,7 @@ export class InstanceHost {
   }
 
   async #startAgent(path: string): Promise<Agent> {
-    const { program, voterCount } = this.#settings
+    const { program, voterCount, zone } = this.#settings
     const survivor = new Survivor({ ...this.#common, prng: systemPrng() })
     const directory = new InstanceDirectory({
       ...this.#common,
@@ -237,14 +245,29 @@ export class InstanceHost {
     return new Agent({
       ...this.#common,
       directory,
-      facts: { program, voterCount, keepsDisk: keepsDisk(path) },
+      facts: { program, voterCount, keepsDisk: keepsDisk(path), ...ownPlace(zone) },
       create:
         directory.record === undefined && belongsToCluster(this.#dataDir) ? 'never' : this.#create,
       hasLongGrace: process.env['KUBERNETES_SERVICE_HOST'] !== undefined,
       localAddress: this.#localAddress,
       newId: randomId,
-      startMember: memberStarter(this.#settings, { ...this.#common, path, probes: this.#probes }),
+      startMember: memberStarter(this.#settings, {
+        ...this.#common,
+        path,
+        probes: this.#probes,
+        attach: (running) => this.#attach(running),
+      }),
     })
+  }
+
+  /** Returns the function that stops the member. */
+  #attach(running: RunningMember): () => Promise<void> {
+    const stop = this.port.attach(running)
+    this.#member = running
+    return () => {
+      this.#member = undefined
+      return stop()
+    }
   }
 
   /**
@@ -277,21 +300,28 @@ export class InstanceHost {
   #sendRoute(route: Route): void {
     this.#isServed = route.isServed
     this.#probes.follow(route)
-    const isMember = this.#agent?.report.member !== undefined
-    const summary = JSON.stringify([route, isMember])
-    if (summary !== this.#lastRoute) this.#send({ type: 'route', route, isMember })
+    const report = this.#agent?.report
+    const seat = report?.member && {
+      endpoint: urlOf(this.#localAddress, 'client'),
+      isReady: isServing(report) && this.#member?.node.isReady() === true,
+    }
+    const summary = JSON.stringify([route, seat])
+    if (summary !== this.#lastRoute) this.#send({ type: 'route', route, seat })
     this.#lastRoute = summary
   }
 }
 
+interface MemberParts {
+  readonly path: string
+  readonly log: Logger
+  readonly probes: InstanceProbes
+  readonly network: HttpsDiscovery
+  readonly attach: (running: RunningMember) => () => Promise<void>
+}
+
 function memberStarter(
   { config: base, tls, host, basePort }: InstanceSettings,
-  {
-    path,
-    log,
-    probes,
-    network,
-  }: { path: string; log: Logger; probes: InstanceProbes; network: HttpsDiscovery },
+  { path, log, probes, network, attach }: MemberParts,
 ): AgentOptions['startMember'] {
   return async (assignment, address) => {
     const listedAs = address && network.reachableAddress(address)
@@ -305,7 +335,7 @@ function memberStarter(
       },
     )
     const { member } = running.node
-    if (member !== undefined) return { ...running, member }
+    if (member !== undefined) return { ...running, member, stop: attach(running) }
     await running.stop()
     throw await running.failed
   }

@@ -24,6 +24,8 @@ const LINGERING =
 
 interface ThreadListener {
   message(message: Exclude<FromInstance, { type: 'ended' }>): void
+  /** A thread has started, or with undefined, has exited. */
+  replaced(thread: Worker | undefined): void
   failed(error: Error): void
   /** The program handles a signal to stop. */
   signalled(): void
@@ -115,6 +117,7 @@ export class InstanceThread {
     Atomics.store(this.#data.ended, 0, 0)
     const worker = startThread('raftbase-instance', { workerData: this.#data, name: 'raftbase' })
     this.#worker = worker
+    this.#listener.replaced(worker)
     if (this.#phase !== 'running') this.#enter(this.#phase, this.#cause)
     worker.on('message', (message: FromInstance) => {
       if (message.type !== 'ended') return this.#listener.message(message)
@@ -130,6 +133,7 @@ export class InstanceThread {
 
   #onThreadExit(): void {
     this.#worker = undefined
+    this.#listener.replaced(undefined)
     if (this.#phase === 'closed') return this.#exited.abort()
     this.#restart = systemTimers.after(RESTART_MS, () => {
       try {

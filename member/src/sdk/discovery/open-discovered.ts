@@ -29,7 +29,7 @@ import {
   type SeatOptions,
   VARIABLES,
 } from './options.ts'
-import { locatingChannel, RoutedChannel } from './routed-channel.ts'
+import { locatingChannel, type RoutedChannel, routedChannel } from './routed-channel.ts'
 
 /** Resolves once the cluster serves, however long that takes. Warnings say what it waits for. */
 export async function openDiscovered(
@@ -57,7 +57,7 @@ export async function openDiscovered(
   refuseApplicationPort(discovery.basePort)
   const lostSignal = lostSignalWarning()
   if (lostSignal !== undefined) warner(logger)('lostSignal', lostSignal)
-  const channel = new RoutedChannel(discovery.tls, account)
+  const channel = routedChannel(discovery.tls, account)
   const logLevel = logger === undefined ? 'warn' : config.logLevel
   const instance = new Instance(channel, { ...discovery, ...seating, config, logLevel }, logger)
   return whenServed(instance, instance, signal)
@@ -106,6 +106,7 @@ class Instance extends OpenedClient {
       { ...data, program: this.name },
       {
         message: (message) => {
+          if (message.type === 'responses') return channel.receive(message.batch)
           if (message.type === 'log') {
             if (logger === undefined) warnOfLine(message.line, warnOnce)
             else logLine(this.#log, message.line)
@@ -114,9 +115,10 @@ class Instance extends OpenedClient {
           if (message.type === 'warning') warner(logger)('', message.message)
           if (message.type !== 'route') return
           isOpen ||= message.route.isOpen
-          channel.follow(message.route)
-          this.registration.setKind(message.isMember ? 'member' : 'client')
+          channel.follow(message.route, message.seat)
+          this.registration.setKind(message.seat === undefined ? 'client' : 'member')
         },
+        replaced: (thread) => channel.useThread(thread),
         failed: (error) => {
           if (!isOpen) return refused.reject(error)
           const text = `discovery has failed in this instance, and keeps restarting until you remove the cause: ${error.message}`

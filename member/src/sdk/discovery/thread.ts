@@ -2,7 +2,7 @@
 // the program blocks its event loop, and even while the process waits to exit.
 
 import { parentPort, workerData } from 'node:worker_threads'
-import { systemTimers } from '../../../../lib/clock.ts'
+import { systemTimers, type TimerHandle } from '../../../../lib/clock.ts'
 import type { Phase, StopCause } from '../../server/discovery/report.ts'
 import type { SerializedError } from '../embed/port-messages.ts'
 import { serializeError } from '../embed/serialized-error.ts'
@@ -32,8 +32,12 @@ async function runThread(): Promise<void> {
   const beat = (): void => {
     if (thread.isLastCopy) Atomics.add(data.lastCopyBeats, 0, 1)
   }
-  parentPort!.on('message', ({ phase, cause }: ToInstance) => thread.enter(phase, cause))
-  parentPort!.once('message', () => systemTimers.every(BEAT_MS, beat))
+  let beating: TimerHandle | undefined
+  parentPort!.on('message', (message: ToInstance | unknown[]) => {
+    if (Array.isArray(message)) return thread.port.receive(message)
+    thread.enter(message.phase, message.cause)
+    beating ??= systemTimers.every(BEAT_MS, beat)
+  })
   try {
     await thread.run()
     send({ type: 'ended' })

@@ -8,6 +8,7 @@ import type { Accept, Call, CallHandler } from '../../net/grpc/connection.ts'
 import { PREFIX_BYTES } from '../../net/grpc/message-reader.ts'
 import { FAILURE, type Status, status } from '../../net/grpc/status.ts'
 import type { Outbox } from './outbox.ts'
+import { weightOf } from './port-codec.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 
 /** A call gets backpressure once the program has this many unread messages of it. */
@@ -42,6 +43,7 @@ export class PortCalls {
   /** Ignores the messages that belong to no call. */
   receive(message: ToMember): void {
     if (message.type === 'call') this.begin(message)
+    else if (message.type === 'request') this.#request(message.id, message.request)
     else if (message.type === 'read') this.read(message.id, message.count)
     else if (message.type === 'cancel') this.cancel(message.id)
   }
@@ -49,6 +51,10 @@ export class PortCalls {
   /** Cancels every call, because the program is gone. */
   close(): void {
     for (const id of this.#calls.keys()) this.cancel(id)
+  }
+
+  endAll(ending: Status): void {
+    for (const call of this.#calls.values()) this.#guard(call, () => call.end(ending))
   }
 
   begin(request: Extract<ToMember, { type: 'call' }>): void {
@@ -68,6 +74,11 @@ export class PortCalls {
     if (call !== undefined) this.#guard(call, () => call.close())
   }
 
+  #request(id: number, request: Uint8Array): void {
+    const call = this.#calls.get(id)
+    if (call !== undefined) this.#guard(call, () => call.request(request))
+  }
+
   #guard(call: PortCall, act: () => void): void {
     try {
       act()
@@ -84,6 +95,8 @@ class PortCall implements Call {
   readonly #id: number
   readonly #timeoutMs: number | undefined
   readonly #token: string | undefined
+  readonly #requiresLeader: boolean
+  readonly #staysOpen: boolean
   readonly #outbox: PortOptions['outbox']
   readonly #onClose: () => void
   #handler: CallHandler | undefined
@@ -91,7 +104,7 @@ class PortCall implements Call {
   #isClosed = false
 
   constructor(
-    { id, path, timeoutMs, token }: Extract<ToMember, { type: 'call' }>,
+    { id, path, timeoutMs, token, requiresLeader, staysOpen }: Extract<ToMember, { type: 'call' }>,
     { outbox, isTrusted = false }: PortOptions,
     onClose: () => void,
   ) {
@@ -100,6 +113,8 @@ class PortCall implements Call {
     this.isTrusted = isTrusted
     this.#timeoutMs = timeoutMs
     this.#token = token
+    this.#requiresLeader = requiresLeader === true
+    this.#staysOpen = staysOpen === true
     this.#outbox = outbox
     this.#onClose = onClose
   }
@@ -110,20 +125,27 @@ class PortCall implements Call {
     if (this.#isClosed) handler.closed()
     else {
       handler.message(request)
-      if (!this.#isClosed) handler.halfClosed()
+      if (!this.#isClosed && !this.#staysOpen) handler.halfClosed()
     }
+  }
+
+  request(request: Uint8Array): void {
+    this.#handler?.message(request)
   }
 
   header(name: string): string | undefined {
     if (name === 'token') return this.#token
+    if (name === 'hasleader' && this.#requiresLeader) return 'true'
     if (name !== 'grpc-timeout' || this.#timeoutMs === undefined) return undefined
     return `${Math.ceil(this.#timeoutMs)}m`
   }
 
   send(message: Uint8Array): boolean {
     if (this.#isClosed) return true
-    this.#outbox.send({ type: 'message', id: this.#id, message: message.subarray(PREFIX_BYTES) })
-    return ++this.#unread < UNREAD_MAX
+    const payload = message.subarray(PREFIX_BYTES)
+    this.#outbox.send({ type: 'message', id: this.#id, message: payload })
+    this.#unread += weightOf(payload, this.#staysOpen)
+    return this.#unread < UNREAD_MAX
   }
 
   end(ending: Status, message?: Uint8Array): void {

@@ -7,6 +7,7 @@ import { MEMBER_REMOVED } from '../../client/etcd-messages.ts'
 import { errorOf } from '../../client/failures.ts'
 import { CODES, status, type Status } from '../../net/grpc/status.ts'
 import { inMicrotask, Outbox, type Schedule } from './outbox.ts'
+import { weightOf } from './port-codec.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 import { withoutFlags } from './setting-names.ts'
 
@@ -14,10 +15,13 @@ const STOPPED = status('unavailable', 'etcdserver: server stopped')
 const REMOVED = status('failedPrecondition', MEMBER_REMOVED)
 const CANCELLED = status('canceled', 'context canceled')
 
+export type PortRequest = Omit<Extract<ToMember, { type: 'call' }>, 'type' | 'id'>
+
 interface Waiting {
   readonly listener: Listener
   readonly ended: (ending: Status, message: Uint8Array | undefined) => void
-  /** The number of messages read while the call was paused. They are acknowledged on resuming. */
+  readonly staysOpen: boolean
+  /** The weight of the messages that are not acknowledged yet. A paused call acknowledges none. */
   unreported: number
   isFlowing: boolean
 }
@@ -63,11 +67,20 @@ export class PortChannel implements Channel {
         finish(CANCELLED, undefined)
       }
       signal?.addEventListener('abort', onAbort, { once: true })
-      if (isLastOfTurn === true) inMicrotask(() => this.#outbox.flush())
+      if (isLastOfTurn === true) this.sendSoon()
     })
   }
 
   listen(path: string, request: Uint8Array, listener: Listener, token?: string): StreamingCall {
+    return this.begin({ path, request, timeoutMs: undefined, token }, listener)
+  }
+
+  /** Sends the waiting messages before the end of the turn. */
+  sendSoon(): void {
+    inMicrotask(() => this.#outbox.flush())
+  }
+
+  begin(request: PortRequest, listener: Listener): StreamingCall {
     if (this.isClosed) {
       queueMicrotask(() => listener.ended(STOPPED))
       return { flow: () => undefined, cancel: () => undefined }
@@ -76,7 +89,12 @@ export class PortChannel implements Channel {
       if (last !== undefined) listener.message(last)
       listener.ended(ending)
     }
-    const id = this.#begin({ path, request, timeoutMs: undefined, token }, listener, finish)
+    const id = this.#begin(request, listener, finish)
+    if (request.staysOpen === true) {
+      listener.opened?.((next) => {
+        this.#outbox.send({ type: 'request', id, request: new Uint8Array(next) })
+      })
+    }
     return { flow: (isWanted) => this.#flow(id, isWanted), cancel: () => this.#cancel(id) }
   }
 
@@ -89,8 +107,8 @@ export class PortChannel implements Channel {
       return
     }
     waiting.listener.message(message.message)
-    waiting.unreported++
-    if (waiting.isFlowing) this.#report(message.id, waiting)
+    waiting.unreported += weightOf(message.message, waiting.staysOpen)
+    if (waiting.isFlowing && waiting.unreported >= 1) this.#report(message.id, waiting)
   }
 
   /** Ends all calls because the member is stopping. `failure` becomes the cause of their errors. */
@@ -106,20 +124,20 @@ export class PortChannel implements Channel {
     this.#outbox.send({ type: 'stop' })
   }
 
-  #begin(
-    call: {
-      readonly path: string
-      readonly request: Uint8Array
-      readonly timeoutMs: number | undefined
-      readonly token: string | undefined
-    },
-    listener: Listener,
-    ended: Waiting['ended'],
-  ): number {
+  #begin(call: PortRequest, listener: Listener, ended: Waiting['ended']): number {
     const id = ++this.#lastId
-    this.#calls.set(id, { listener, ended, unreported: 0, isFlowing: true })
-    const { path, request, timeoutMs, token } = call
-    this.#outbox.send({ type: 'call', id, path, request, timeoutMs, token })
+    const { path, request, timeoutMs, token, requiresLeader, staysOpen = false } = call
+    this.#calls.set(id, { listener, ended, staysOpen, unreported: 0, isFlowing: true })
+    this.#outbox.send({
+      type: 'call',
+      id,
+      path,
+      request,
+      timeoutMs,
+      token,
+      requiresLeader,
+      staysOpen,
+    })
     return id
   }
 

@@ -9,16 +9,30 @@ import type { FromMember, ToMember } from './port-messages.ts'
 const CALL = 0
 const MESSAGE = 1
 const END = 2
+const CALL_WITH_FLAGS = 3
 /** Longer payloads are cheaper as bytes. */
 const TEXT_BYTES_MAX = 2048
+/** This is a power of two, so that sums of weights are exact. */
+const WEIGHT_BYTES = 128 * 1024
+const MESSAGE_OVERHEAD_BYTES = 256
 
 type Payload = string | Uint8Array
+
+/**
+ * Returns how much an unread message counts toward its call's limit. A call that stays open carries
+ * many watchers, so its messages count by their size.
+ */
+export function weightOf(message: Uint8Array, staysOpen: boolean): number {
+  return staysOpen ? (message.length + MESSAGE_OVERHEAD_BYTES) / WEIGHT_BYTES : 1
+}
 
 /** Appends a message to `batch`. Its payload is copied at once. */
 export function pack(batch: unknown[], message: ToMember | FromMember): void {
   if (message.type === 'call') {
-    const { id, path, request, timeoutMs, token } = message
-    batch.push(CALL, id, path, payloadOf(request), timeoutMs, token)
+    const { id, path, request, timeoutMs, token, requiresLeader, staysOpen } = message
+    const hasFlags = requiresLeader === true || staysOpen === true
+    batch.push(hasFlags ? CALL_WITH_FLAGS : CALL, id, path, payloadOf(request), timeoutMs, token)
+    if (hasFlags) batch.push(requiresLeader, staysOpen)
   } else if (message.type === 'message') batch.push(MESSAGE, message.id, payloadOf(message.message))
   else if (message.type === 'end') {
     const { id, status, message: last } = message
@@ -39,12 +53,23 @@ export function unpack<Message extends ToMember | FromMember>(
       continue
     }
     const id = batch[at++] as number
-    if (tag === CALL) {
+    if (tag === CALL || tag === CALL_WITH_FLAGS) {
       const path = batch[at++] as string
       const request = bytesOf(batch[at++] as Payload)
       const timeoutMs = batch[at++] as number | undefined
       const token = batch[at++] as string | undefined
-      messages.push({ type: 'call', id, path, request, timeoutMs, token })
+      const requiresLeader = tag === CALL ? undefined : batch[at++] === true
+      const staysOpen = tag === CALL ? undefined : batch[at++] === true
+      messages.push({
+        type: 'call',
+        id,
+        path,
+        request,
+        timeoutMs,
+        token,
+        requiresLeader,
+        staysOpen,
+      })
     } else if (tag === MESSAGE) {
       messages.push({ type: 'message', id, message: bytesOf(batch[at++] as Payload) })
     } else {

@@ -49,8 +49,13 @@ export type ToMember =
       readonly timeoutMs: number | undefined
       /** The auth token from a login. */
       readonly token?: string | undefined
+      /** Only discovery sets these two, and sends `request`, so no other worker has to know them. */
+      readonly requiresLeader?: boolean | undefined
+      readonly staysOpen?: boolean | undefined
     }
-  /** Acknowledges that the program has read `count` messages of a call. */
+  /** A further request of a call that stays open. */
+  | { readonly type: 'request'; readonly id: number; readonly request: Uint8Array }
+  /** Acknowledges messages of a call. `count` is the sum of their `weightOf`. */
   | { readonly type: 'read'; readonly id: number; readonly count: number }
   | { readonly type: 'cancel'; readonly id: number }
   | { readonly type: 'stop' }

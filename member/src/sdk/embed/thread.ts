@@ -97,6 +97,7 @@ function servingCalls(member: RunningMember, stop: () => void): (message: ToMemb
   return (message) => {
     switch (message.type) {
       case 'call':
+      case 'request':
       case 'read':
       case 'cancel':
         calls.receive(message)

@@ -24,7 +24,8 @@ import { status } from '../../net/grpc/status.ts'
 
 export { alarmsOf } from './services/alarm.ts'
 export { registerCallMetrics } from './call-metrics.ts'
-export { failureStatus } from './error-map.ts'
+export { failureStatus, STOPPED } from './error-map.ts'
+export { refused } from './refused-call.ts'
 export { databaseBytes, databaseBytesInUse } from './services/maintenance.ts'
 
 const INVALID_API_VERSION = status('invalidArgument', 'etcdserver: invalid client api version')
