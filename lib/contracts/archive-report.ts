@@ -35,6 +35,10 @@ export interface ArchiveReport {
   /** The cluster's time minus the archiver's. */
   readonly clockSkewSeconds: number
   readonly sizeBytes: number
+  /** The newest few timelines that have data, and that neither this cluster nor another continues. */
+  readonly otherHistories?: readonly { readonly timeline: string; readonly to: ArchivePoint }[]
+  /** The timeline of a cluster that has taken the place of this one. */
+  readonly successor?: string
   /** The current failures, most urgent first. The archiver keeps retrying. `cure` is the remedy. */
   readonly failures: readonly {
     readonly task: 'log' | 'base' | 'cleanup'

@@ -6,11 +6,13 @@ import type { ArchiveReport } from '../../../../lib/contracts/archive-report.ts'
 import { pause, type Timers } from '../../../../lib/clock.ts'
 import { defined } from '../../../../lib/defined.ts'
 import { BackupFailure, describeFailure, isFailure } from '../backup/failure.ts'
+import { endOf, hasMark } from './ancestry.ts'
 import { checkFile } from './base-file.ts'
-import { isBase, sizeOf, timelineOf, toPoint, toSpan } from './catalog.ts'
+import { type ArchiveFile, isBase, sizeOf, timelineOf, toPoint, toSpan } from './catalog.ts'
 import { type FollowerOptions, LogFollower } from './log-follower.ts'
-import { findExpired, isBaseDue, listingPauseMs } from './policy.ts'
+import { findExpired, isBaseDue, LIVE_IDLE_MS, listingPauseMs } from './policy.ts'
 import type { BaseOffer } from './ports.ts'
+import { Relatives } from './relatives.ts'
 import type { TimelineWriter } from './timeline-writer.ts'
 
 const TASKS = ['log', 'base', 'cleanup'] as const
@@ -33,6 +35,7 @@ export interface ArchiverOptions extends FollowerOptions {
 export class Archiver {
   readonly #options: ArchiverOptions
   readonly #follower: LogFollower
+  readonly #relatives: Relatives
   readonly #stopping = new AbortController()
   readonly #failures = new Map<Task, BackupFailure>()
   /** Bases that retention cannot rely on. */
@@ -45,16 +48,36 @@ export class Archiver {
   /** The beginnings of the gaps from lost files that have been logged. */
   #loggedLosses: readonly number[] = []
   #isSkewed = false
+  #finishingSinceMs: number | undefined
+  #hasEnded = false
 
   constructor(options: ArchiverOptions) {
-    this.#options = options
-    this.#follower = new LogFollower(options)
+    const idleMs = Math.min(options.policy.idleMs, options.isContinuable ? LIVE_IDLE_MS : Infinity)
+    this.#options = { ...options, policy: { ...options.policy, idleMs } }
+    this.#follower = new LogFollower(this.#options)
+    this.#relatives = new Relatives(this.#options)
+  }
+
+  /** True once the timeline has a base, and a file of this archiver has withdrawn any end mark. */
+  get isEstablished(): boolean {
+    const { writer, headStoredAtMs } = this.#follower
+    return writer !== undefined && headStoredAtMs > -Infinity && !writer.timeline.needsBase
+  }
+
+  /** True once `finish` has succeeded. */
+  get hasEnded(): boolean {
+    return this.#hasEnded
+  }
+
+  get storedIndex(): number | undefined {
+    return this.#follower.storedIndex
   }
 
   /** Resolves after `stop`, and after one last attempt to store the rest of the log. */
   async run(): Promise<void> {
     const follow = async (): Promise<void> => {
       await this.#repeat('log', () => this.#follow())
+      if (this.#hasEnded) return
       if (this.#follower.writer !== undefined) await this.#attempt('log', () => this.#drain())
     }
     const tasks = [
@@ -63,6 +86,14 @@ export class Archiver {
       this.#repeat('cleanup', () => this.#cleanUp()),
     ]
     await Promise.all(tasks).finally(() => this.stop())
+  }
+
+  /**
+   * Stores the rest of the log, marks the end and stops. It keeps trying until `stop`. The cluster
+   * must still have its majority, and must acknowledge no more writes.
+   */
+  finish(): void {
+    this.#finishingSinceMs ??= this.#options.clock.monotonicMs()
   }
 
   stop(): void {
@@ -82,6 +113,8 @@ export class Archiver {
         window: last && toSpan(last),
         earliest: first && toPoint(first.from),
         lastGap: gap && toSpan(gap),
+        otherHistories: this.#relatives.otherHistories,
+        successor: this.#relatives.successor,
       }),
       gapCount: gaps.length,
       lostFileCount: this.#lostFileCount,
@@ -100,8 +133,9 @@ export class Archiver {
   }
 
   #failureOf(task: Task): BackupFailure | undefined {
-    const [unreadable] = task === 'cleanup' ? this.#unreadable.values() : []
-    return this.#failures.get(task) ?? unreadable
+    if (task !== 'cleanup') return this.#failures.get(task)
+    const [unreadable] = this.#unreadable.values()
+    return this.#relatives.conflict ?? this.#failures.get(task) ?? unreadable
   }
 
   /** `step` resolves with the pause before the next one. */
@@ -139,7 +173,9 @@ export class Archiver {
   }
 
   async #follow(): Promise<number> {
+    if (this.#finishingSinceMs !== undefined && this.isEstablished) this.#follower.hurry()
     const hasMore = await this.#follower.step()
+    if (!hasMore) await this.#maybeMark()
     const skewMs = this.#follower.seen?.skewMs ?? 0
     const isSkewed = Math.abs(skewMs) > SKEW_MS_MAX
     if (isSkewed && !this.#isSkewed) {
@@ -147,6 +183,21 @@ export class Archiver {
     }
     this.#isSkewed = isSkewed
     return hasMore ? 0 : Math.min(POLL_MS, this.#options.policy.intervalMs)
+  }
+
+  async #maybeMark(): Promise<void> {
+    const { writer, seen, headStoredAtMs } = this.#follower
+    if (!this.#options.isContinuable || writer === undefined || !this.isEstablished) return
+    const facts = { ...endOf(writer.timeline), clusterId: seen!.head.clusterId }
+    for (const kind of ['ready', 'live'] as const) {
+      if (!hasMark(writer.timeline, kind)) await writer.mark({ ...facts, kind })
+    }
+    const isComplete = headStoredAtMs > (this.#finishingSinceMs ?? Infinity) && !writer.isSuspect
+    if (!isComplete || this.#stopping.signal.aborted) return
+    await writer.mark({ ...facts, kind: 'end' })
+    this.#options.log.info({ timeline: writer.name, ...toPoint(facts) }, 'timeline ended in order')
+    this.#hasEnded = true
+    this.stop()
   }
 
   /** The caller limits the time, by aborting source and store. */
@@ -203,6 +254,8 @@ export class Archiver {
     if (writer.needsListing || sinceListingMs >= listingPauseMs(writer.fileCount, policy)) {
       await this.#relist(writer)
     }
+    await this.#maybeSurvey(writer)
+    if (this.#relatives.successor !== undefined) return POLL_MS
     try {
       await writer.storeLossRecords()
       await writer.maybeMerge()
@@ -213,12 +266,28 @@ export class Archiver {
     return POLL_MS
   }
 
+  async #maybeSurvey({ timeline }: TimelineWriter): Promise<void> {
+    const before = this.#relatives.conflict
+    await this.#relatives.maybeSurvey(timeline, { clocksMs: this.#clocksMs(), check: this.#check })
+    const { conflict } = this.#relatives
+    if (conflict === undefined || conflict.message === before?.message) return
+    const facts = { detail: conflict.message, cure: conflict.remedy }
+    this.#options.log.error(facts, 'the archive has two histories')
+  }
+
+  readonly #check = (file: ArchiveFile): Promise<void> =>
+    checkFile(this.#options, file, () => this.#stopping.signal.throwIfAborted())
+
   async #maybeRemoveFiles(writer: TimelineWriter): Promise<void> {
     const { clock, policy, store } = this.#options
     const pauseMs = Math.min(policy.cleanupMs, policy.retentionMs)
     if (clock.monotonicMs() - this.#cleanedAtMs < pauseMs) return
     if (this.#cleanupCount++ % CLEANUPS_PER_SWEEP === 0) await store.removeLeftovers(writer.name)
     await writer.removeSuperseded()
+    const { storedIndex = 0 } = this
+    await writer.removeMarks(({ kind, index }) =>
+      kind === 'live' ? !this.#options.isContinuable : kind === 'end' && index < storedIndex,
+    )
     await this.#expire(writer)
     this.#cleanedAtMs = clock.monotonicMs()
   }
@@ -228,7 +297,7 @@ export class Archiver {
     // The clock of a second archiver, which also removes expired files, may be a little ahead.
     const lost = await writer.relist(
       () => Math.max(...this.#clocksMs()) + SKEW_MS_MAX - policy.retentionMs,
-      (file) => checkFile(this.#options, file, () => this.#stopping.signal.throwIfAborted()),
+      this.#check,
     )
     this.#listedAtMs = clock.monotonicMs()
     if (lost.length > 0) {
@@ -266,9 +335,7 @@ export class Archiver {
     await writer.removeLossRecords(kept)
     if (expired.length === 0) return
     try {
-      if (this.#checkedBase !== kept.name) {
-        await checkFile(this.#options, kept, () => this.#stopping.signal.throwIfAborted())
-      }
+      if (this.#checkedBase !== kept.name) await this.#check(kept)
     } catch (error) {
       if (!isFailure(error, 'BACKUP_DAMAGED', 'BACKUP_TOO_NEW', 'KEY_MISSING')) throw error
       this.#unreadable.set(kept.name, error)

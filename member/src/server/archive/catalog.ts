@@ -6,6 +6,7 @@
 //   TIMELINE/INDEX-tTIME-rREVISION-AFTER.merged   the same, made of several .log files
 //   TIMELINE/INDEX-tTIME-rREVISION-AFTER.gap      the log resumes here, after entries were lost
 //   TIMELINE/INDEX-tTIME-rREVISION.lost           this point was restorable until files vanished
+//   TIMELINE/INDEX-tTIME-rREVISION-CLUSTER.KIND   an empty mark, which 0.5.0 ignores (see `Mark`)
 //
 // Files may overlap, since they all hold the same committed log.
 
@@ -33,6 +34,21 @@ export interface LossRecord extends Position {
   readonly name: string
 }
 
+export interface MarkFacts extends Position {
+  /**
+   * - `live`: the archiver writes a file at least every LIVE_IDLE_MS.
+   * - `ready`: that archiver has had a base.
+   * - `end`: the cluster has stopped in order here.
+   * - `child`: another cluster was made from this timeline, when the timeline ended at this index.
+   * - `replaced`: the same, but a person has made that cluster from other data.
+   */
+  readonly kind: 'live' | 'ready' | 'end' | 'child' | 'replaced'
+  /** This is the other cluster for the last two kinds, whose time is that of the restore. */
+  readonly clusterId: string
+}
+
+export type Mark = MarkFacts & ListedFile
+
 export interface Span {
   readonly from: Position
   readonly to: Position
@@ -57,6 +73,7 @@ export interface Timeline {
   /** A gap precedes the first window only if the files at the beginning were lost. */
   readonly gaps: readonly Gap[]
   readonly lossRecords: readonly LossRecord[]
+  readonly marks: readonly Mark[]
   /** True if the end of the log has no base to which it can be applied. */
   readonly needsBase: boolean
 }
@@ -73,8 +90,11 @@ const NAME =
 
 const LOSS_NAME = /^([\da-f]{16}-[1-9]\d{0,8})\/(\d{16})-t(\d{1,15})-r(\d{1,16})\.lost$/
 
-export function nameOf(timeline: string, file: FileFacts): string {
-  const last = file.kind === 'base' ? file.clusterId : file.after
+const MARK_NAME =
+  /^([\da-f]{16}-[1-9]\d{0,8})\/(\d{16})-t(\d{1,15})-r(\d{1,16})-([\da-f]{16})\.(live|ready|end|child|replaced)$/
+
+export function nameOf(timeline: string, file: FileFacts | MarkFacts): string {
+  const last = 'after' in file ? file.after : file.clusterId
   return `${stemOf(timeline, file)}-${last}.${file.kind}`
 }
 
@@ -88,6 +108,16 @@ export function lossRecordsIn(timeline: string, listed: readonly ListedFile[]): 
     const [, folder, index, timeMs, revision] = LOSS_NAME.exec(name) ?? []
     if (folder !== timeline) return []
     return [{ name, index: Number(index), timeMs: Number(timeMs), revision: Number(revision) }]
+  })
+}
+
+export function marksIn(timeline: string, listed: readonly ListedFile[]): Mark[] {
+  return listed.flatMap((file) => {
+    const [, folder, index, timeMs, revision, clusterId = '', kind] =
+      MARK_NAME.exec(file.name) ?? []
+    if (folder !== timeline) return []
+    const position = { index: Number(index), timeMs: Number(timeMs), revision: Number(revision) }
+    return [{ ...file, ...position, clusterId, kind: kind as Mark['kind'] }]
   })
 }
 
@@ -113,16 +143,19 @@ export function timelinesOf(listed: readonly ListedFile[]): Timeline[] {
     if (!found.has(timeline)) found.set(timeline, [])
     found.get(timeline)!.push({ ...facts, ...file })
   }
-  const records = listed.filter(({ name }) => name.endsWith('.lost'))
-  return Array.from(found, ([name, files]) =>
-    timelineOf(name, files, lossRecordsIn(name, records)),
-  ).toSorted((a, b) => a.files[0]!.timeMs - b.files[0]!.timeMs)
+  const others = listed.filter(({ name }) => !NAME.test(name))
+  const byFolder = Map.groupBy(others, ({ name }) => name.split('/')[0])
+  return Array.from(found, ([name, files]) => {
+    const rest = byFolder.get(name) ?? []
+    return timelineOf(name, files, lossRecordsIn(name, rest), marksIn(name, rest))
+  }).toSorted((a, b) => a.files[0]!.timeMs - b.files[0]!.timeMs)
 }
 
 export function timelineOf(
   name: string,
   files: readonly ArchiveFile[],
   records: readonly LossRecord[] = [],
+  marks: readonly Mark[] = [],
 ): Timeline {
   const windows: Window[] = []
   const gaps: Gap[] = []
@@ -146,7 +179,7 @@ export function timelineOf(
   const needsBase = windows.length === 0 || open !== undefined
   const lossRecords = records.toSorted(inLogOrder)
   const found = { name, files: files.toSorted(inLogOrder), windows, gaps, lossRecords, needsBase }
-  return { ...found, gaps: gapsWithLosses(found) }
+  return { ...found, marks, gaps: gapsWithLosses({ ...found, marks }) }
 }
 
 export function isRestorable({ windows }: Timeline, position: Position): boolean {

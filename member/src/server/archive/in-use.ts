@@ -16,14 +16,19 @@ const PAUSES_COMPARED = 8
 /** In version 0.3.0, an idle archiver pauses five times as long as a busy one. */
 const IDLE_PER_BUSY_PAUSE = 5
 
-/** Returns how much longer the timeline must stay unchanged to count as abandoned, or 0. */
-export function remainingUseMs({ files }: Timeline, nowMs: number): number {
+/** Returns a time that is clearly longer than any pause of the timeline's archiver. */
+export function silenceMsOf({ files }: Timeline): number {
   const logs = files.filter(isLog).slice(-PAUSES_COMPARED - 1)
   const pausesMs = logs.slice(1).map((file, i) => idlePauseMs(file, file.timeMs - logs[i]!.timeMs))
   const expectedMs = Math.max(...pausesMs) + MARGIN_MS
-  const silenceMs = Math.min(SILENCE_MS_MAX, Math.max(SILENCE_MS_MIN, expectedMs))
+  return Math.min(SILENCE_MS_MAX, Math.max(SILENCE_MS_MIN, expectedMs))
+}
+
+/** Returns how much longer the timeline must stay unchanged to count as abandoned, or 0. */
+export function remainingUseMs(timeline: Timeline, nowMs: number): number {
+  const silenceMs = silenceMsOf(timeline)
   // Names have the cluster's time, which is old if its clock is wrong or the archiver catches up.
-  const timesMs = files
+  const timesMs = timeline.files
     .slice(-PAUSES_COMPARED)
     .flatMap((file) => [file.timeMs, file.modifiedMs ?? 0])
   const recentMs = timesMs.filter((timeMs) => Math.abs(nowMs - timeMs) < silenceMs)

@@ -7,11 +7,12 @@ import { requestIn } from '../../store/apply/request.ts'
 import { isFailure } from '../backup/failure.ts'
 import { checksumOf, type LogHead, type LogPage } from '../../store/node/log-page.ts'
 import type { Entry } from '../../wire/raft-types.ts'
+import { clusterOf, currentTimelines, endOf } from './ancestry.ts'
 import { branchOf, isLog, type Timeline, timelineOf, timelinesOf, toPoint } from './catalog.ts'
 import { type BatchEnd, batchesOf, readLogContent } from './log-file.ts'
 import type { ArchiveSource } from './ports.ts'
 import { STEP_BACK_MS } from './restore-plan.ts'
-import { TimelineWriter, type WriterOptions } from './timeline-writer.ts'
+import { TimelineWriter, type WriterOptions, writeMark } from './timeline-writer.ts'
 
 /** An entry counts as this much more than its data, for its memory. */
 const ENTRY_OVERHEAD_BYTES = 200
@@ -21,6 +22,10 @@ const WAIT_SHARE = 0.6
 export interface FollowerOptions extends WriterOptions {
   readonly source: ArchiveSource
   readonly log: Pick<Logger, 'info' | 'warn' | 'error'>
+  /** If true, the timeline gets the marks and the signs of life for an automatic restore. */
+  readonly isContinuable?: boolean
+  /** The IDs of the clusters from which this one was recovered or restored on a person's order. */
+  readonly predecessors?: readonly string[]
 }
 
 interface Following {
@@ -62,6 +67,11 @@ export class LogFollower {
 
   get writer(): TimelineWriter | undefined {
     return this.#following?.writer
+  }
+
+  /** The archive has the log up to this index. */
+  get storedIndex(): number | undefined {
+    return this.#following?.stored.index
   }
 
   /** Makes the next step store what it has read. */
@@ -140,12 +150,24 @@ export class LogFollower {
     const { lineage, clusterId } = page.head
     const writer = new TimelineWriter(this.#options, timelineOf(`${lineage}-${branch}`, []))
     const end = { ...page.head, isHead: true, checksum: page.previousChecksum }
+    await this.#markPredecessors(page.head)
+    if (this.#options.isContinuable) await writer.mark({ ...page.head, kind: 'live' })
     await writer.append('log', { entries: [], end })
     this.#options.log.info(
       { timeline: writer.name, clusterId, ...toPoint(end) },
       'timeline started',
     )
     return this.#follow(writer, end)
+  }
+
+  async #markPredecessors({ clusterId, timeMs }: LogHead): Promise<void> {
+    const { store, predecessors = [] } = this.#options
+    if (predecessors.length === 0) return
+    for (const one of currentTimelines(timelinesOf(await store.list('')))) {
+      if (!predecessors.includes(clusterOf(one) ?? '')) continue
+      if (one.marks.some((mark) => mark.clusterId === clusterId)) continue
+      await writeMark(this.#options, one.name, { ...endOf(one), timeMs, kind: 'child', clusterId })
+    }
   }
 
   /** Reading the last file also refuses a missing key, before anything is stored without it. */

@@ -10,6 +10,11 @@ const FUTURE_MS = 3_600_000
 const LISTED_FILES_PER_PAUSE = 20_000
 const LISTING_PAUSES_MAX = 5
 
+/** This replaces `idleMs` in a timeline with the mark `live`. Both values are part of the format. */
+export const LIVE_IDLE_MS = 10_000
+/** Such a timeline counts as abandoned after this silence, which also covers a change of leader. */
+export const LIVE_SILENCE_MS = 30_000
+
 export interface ArchivePolicy {
   readonly retentionMs: number
   readonly baseIntervalMs: number

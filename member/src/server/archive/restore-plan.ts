@@ -3,6 +3,7 @@
 
 import { type PointInTime, showPointInTime } from '../../../../lib/point-in-time.ts'
 import { BackupFailure } from '../backup/failure.ts'
+import { currentTimelines, endOf } from './ancestry.ts'
 import {
   type BaseFile,
   type LogFile,
@@ -36,8 +37,10 @@ export interface RestorePlan {
 type Route = Pick<RestorePlan, 'base' | 'index' | 'crossing'>
 
 /** Throws POINT_UNAVAILABLE or POINT_AMBIGUOUS. */
-export function planRestore(timelines: readonly Timeline[], wanted: RestorePoint): RestorePlan {
-  const point = wanted.kind === 'latest' ? endOf(timelines) : wanted
+export function planRestore(all: readonly Timeline[], wanted: RestorePoint): RestorePlan {
+  const current = wanted.kind === 'latest' ? currentTimelines(all) : []
+  const timelines = current.length > 0 ? current : all
+  const point = wanted.kind === 'latest' ? latestOf(timelines) : wanted
   const plans = timelines.flatMap(({ name, windows }) =>
     windows.flatMap((window) =>
       routesTo(point, window).map((route) => ({ ...route, timeline: name, point, window })),
@@ -96,10 +99,9 @@ export function describeReach(timelines: readonly Timeline[], point: ExactPoint)
 }
 
 /** This is the end of all files, so that a hole before it is an error and not an earlier state. */
-function endOf(timelines: readonly Timeline[]): ExactPoint {
+function latestOf(timelines: readonly Timeline[]): ExactPoint {
   mustBeOne(timelines, { kind: 'latest' })
-  const ends = [timelines[0]?.files.at(-1), timelines[0]?.lossRecords.at(-1)]
-  return { kind: 'index', index: Math.max(...ends.map((end) => end?.index ?? 0)) }
+  return { kind: 'index', index: Math.max(0, ...timelines.map((one) => endOf(one).index)) }
 }
 
 function isJustAfterEnd(timelines: readonly Timeline[], point: ExactPoint): boolean {

@@ -3,6 +3,7 @@
 import { Buffer } from 'node:buffer'
 import type { Clock } from '../../../../lib/clock.ts'
 import { BackupFailure, isFailure } from '../backup/failure.ts'
+import { namesSuccessor } from './ancestry.ts'
 import {
   type ArchiveFile,
   type FileFacts,
@@ -12,6 +13,9 @@ import {
   type LogFile,
   type LossRecord,
   lossRecordsIn,
+  type Mark,
+  type MarkFacts,
+  marksIn,
   nameOf,
   type Position,
   type Timeline,
@@ -59,6 +63,7 @@ export class TimelineWriter {
   #lossRecords: readonly LossRecord[]
   /** These records count already, but are not in the storage yet. */
   #unstoredRecords: LossRecord[] = []
+  #marks: readonly Mark[]
   #timeline: Timeline | undefined
   /** Consecutive files that are not merged yet. */
   #small: SmallFile[] = []
@@ -69,12 +74,13 @@ export class TimelineWriter {
   #canRemove = true
   #lastTimeMs: number
 
-  constructor(options: WriterOptions, { name, files, lossRecords }: Timeline) {
+  constructor(options: WriterOptions, { name, files, lossRecords, marks }: Timeline) {
     this.#options = options
     this.name = name
     this.#lastTimeMs = files.findLast(isLog)?.timeMs ?? 0
     this.#files = new Map(files.map((file) => [file.name, file]))
     this.#lossRecords = lossRecords
+    this.#marks = marks
   }
 
   get fileCount(): number {
@@ -82,7 +88,12 @@ export class TimelineWriter {
   }
 
   get timeline(): Timeline {
-    this.#timeline ??= timelineOf(this.name, [...this.#files.values()], this.#lossRecords)
+    this.#timeline ??= timelineOf(
+      this.name,
+      [...this.#files.values()],
+      this.#lossRecords,
+      this.#marks,
+    )
     return this.#timeline
   }
 
@@ -111,6 +122,21 @@ export class TimelineWriter {
     this.#files.set(name, file)
     this.#timeline = undefined
     return file
+  }
+
+  async mark(facts: MarkFacts): Promise<void> {
+    const name = nameOf(this.name, facts)
+    const sizeBytes = await this.#store(name, [])
+    this.#marks = [...this.#marks, { ...facts, name, sizeBytes }]
+    this.#timeline = undefined
+  }
+
+  async removeMarks(isObsolete: (mark: Mark) => boolean): Promise<void> {
+    const names = this.#marks.filter(isObsolete).map(({ name }) => name)
+    if (names.length === 0) return
+    await this.#options.store.remove(names)
+    this.#marks = this.#marks.filter(({ name }) => !names.includes(name))
+    this.#timeline = undefined
   }
 
   async maybeMerge(): Promise<void> {
@@ -163,6 +189,8 @@ export class TimelineWriter {
     for (const file of found) {
       if (!this.#truncations.has(file.name)) this.#files.set(file.name, file)
     }
+    const newMarks = this.#marks.filter((mark) => !before.marks.includes(mark))
+    this.#marks = [...marksIn(this.name, listed), ...newMarks]
     this.#setRecords([...lossRecordsIn(this.name, listed), ...this.#unstoredRecords])
     const { files, records } = findLoss(before, this.timeline, cutoffMs())
     if (files.length === 0) return files
@@ -208,6 +236,30 @@ export class TimelineWriter {
     const detail = `${store.location} says that ${name} exists, but does not list it`
     throw new BackupFailure('STORAGE_FAILED', detail, { remedy: 'check the storage' })
   }
+}
+
+/** Marks a timeline of another cluster. Repeating the call does no harm. */
+export async function writeMark(
+  archive: Archive,
+  timeline: string,
+  facts: MarkFacts,
+): Promise<void> {
+  const name = nameOf(timeline, facts)
+  try {
+    await archive.store.write(name, seal([], { name, keys: archive.keys }))
+  } catch (error) {
+    if (!isFailure(error, 'BACKUP_EXISTS')) throw error
+  }
+}
+
+/** The marks that name a successor go last, so that what an interruption leaves is never current. */
+export async function removeTimeline(store: ArchiveStore, timeline: Timeline): Promise<void> {
+  const { files, lossRecords, marks } = timeline
+  const first = [...lossRecords, ...marks.filter((mark) => !namesSuccessor(mark))]
+  await store.removeLeftovers(timeline.name)
+  await store.remove(first.map(({ name }) => name))
+  await removeFiles(store, files)
+  await store.remove(marks.filter(namesSuccessor).map(({ name }) => name))
 }
 
 /** Bases go first, so that an interruption leaves no base whose log has holes. */

@@ -1,0 +1,123 @@
+// Decides from an archive's listing what a cluster without any data does: begin empty, restore, or
+// wait. The library and the operator both follow it (docs/automatic-restore.md). It does no I/O.
+
+import { BackupFailure } from '../backup/failure.ts'
+import {
+  clusterOf,
+  currentTimelines,
+  endOf,
+  hasEnded,
+  hasMark,
+  namesSuccessor,
+  successorsOf,
+} from './ancestry.ts'
+import { isRestorable, type Position, showPosition, type Timeline, timelinesOf } from './catalog.ts'
+import { silenceMsOf } from './in-use.ts'
+import { LIVE_SILENCE_MS } from './policy.ts'
+import type { ListedFile } from './ports.ts'
+
+/** S3 refuses the requests of a machine whose clock is wrong by more than this. */
+const SKEW_MS_MAX = 900_000
+const LISTED_MAX = 4
+/** A folder without data has only these marks while it is being created or deleted. */
+const TRACE_OF_DATA = /^[\da-f]{16}-\d+\/\d{16}-.*(?<!\.(live|child|replaced))$/
+const CHOOSE = 'choose a point with "raftbase archive rewind"'
+
+export interface StartFacts {
+  /** All files of the archive, or the reason why it could not be listed or read. */
+  readonly listing: readonly ListedFile[] | BackupFailure
+  readonly nowMs: number
+  /** The time for which the caller has seen the same listing. */
+  readonly unchangedMs: number
+  readonly mayCreate: boolean
+  /** True if a person has confirmed that a silent cluster is gone. */
+  readonly isConfirmed?: boolean
+}
+
+export interface RestoreDecision {
+  readonly type: 'restore'
+  readonly timeline: string
+  readonly clusterId: string
+  readonly end: Position
+  /** If false, the cluster did not stop in order, and writes after `end` may be lost. */
+  readonly isComplete: boolean
+}
+
+export interface WaitDecision {
+  readonly type: 'wait'
+  readonly reason: 'mayNotCreate' | 'unreadable' | 'inUse' | 'unconfirmed' | 'twoHistories'
+  /** The cause and the remedy. */
+  readonly message: string
+}
+
+export type StartDecision = { readonly type: 'create' } | RestoreDecision | WaitDecision
+
+export function decideStart(facts: StartFacts): StartDecision {
+  const { listing, mayCreate, isConfirmed = false } = facts
+  if (listing instanceof BackupFailure) {
+    return wait('unreadable', `the archive cannot be used (${listing.message}): ${listing.remedy}`)
+  }
+  const all = timelinesOf(listing)
+  const inUse = all.map((one) => whyInUse(one, all, facts)).find((why) => why !== undefined)
+  if (inUse !== undefined) return wait('inUse', inUse)
+  const names = new Set(all.map(({ name }) => name))
+  const trace = listing.find(({ name }) => !names.has(folderOf(name)) && TRACE_OF_DATA.test(name))
+  if (trace !== undefined) return withoutData(folderOf(trace.name))
+  const current = currentTimelines(all)
+  if (current.length > 1) {
+    const message = `the archive has ${current.length} histories, and none continues the others (${current.slice(-LISTED_MAX).map(describe).join('; ')}): ${CHOOSE} and its flag -timeline`
+    return wait('twoHistories', message)
+  }
+  const [timeline] = current
+  if (timeline === undefined) {
+    const written = all.find((one) => endOf(one).revision > 1)
+    if (written !== undefined) return withoutData(written.name)
+    if (mayCreate) return { type: 'create' }
+    const message = `the archive is empty, and creating a cluster is forbidden: correct the archive's location, or allow an empty cluster`
+    return wait('mayNotCreate', message)
+  }
+  const end = endOf(timeline)
+  if (!isRestorable(timeline, end)) {
+    const message = `the archive lacks files of ${describe(timeline)}: put them back, or ${CHOOSE}`
+    return wait('unreadable', message)
+  }
+  const isComplete = hasEnded(timeline)
+  if (!isComplete && !mayCreate && !isConfirmed) {
+    const message = `the archive has ${describe(timeline)} without an orderly stop, so its cluster may only be cut off from the storage: if it is gone for good, run "npx raftbase recover" in any instance`
+    return wait('unconfirmed', message)
+  }
+  const clusterId = clusterOf(timeline)!
+  return { type: 'restore', timeline: timeline.name, clusterId, end, isComplete }
+}
+
+function whyInUse(timeline: Timeline, all: readonly Timeline[], facts: StartFacts) {
+  if (successorsOf(timeline, all).length > 0) return undefined
+  // A restore writes its mark before the new cluster has a timeline.
+  const claim = timeline.marks.findLast(namesSuccessor)
+  const isWritten = !hasEnded(timeline)
+  if (!isWritten && claim === undefined) return undefined
+  const isLive = hasMark(timeline, 'live') || !isWritten
+  const silenceMs = isLive ? LIVE_SILENCE_MS : silenceMsOf(timeline)
+  const newest = [timeline.files.at(-1)!, ...timeline.marks]
+  const lastMs = Math.max(...newest.flatMap(({ timeMs, modifiedMs = 0 }) => [timeMs, modifiedMs]))
+  if (Math.max(facts.unchangedMs, facts.nowMs - lastMs - SKEW_MS_MAX) >= silenceMs) return undefined
+  const writer = (isWritten ? clusterOf(timeline) : claim!.clusterId) ?? `of ${timeline.name}`
+  return `the cluster ${writer} may still write to the archive, which is used only after ${Math.ceil(silenceMs / 1000)} seconds without a new file: wait if that cluster has crashed. Otherwise stop it, or give each cluster its own archive`
+}
+
+function withoutData(folder: string): WaitDecision {
+  const message = `the archive has traces of data in ${folder}, but no base to restore: put its files back, or delete that folder to give the data up`
+  return wait('unreadable', message)
+}
+
+function folderOf(name: string): string {
+  return name.slice(0, name.indexOf('/'))
+}
+
+function describe(timeline: Timeline): string {
+  return `timeline ${timeline.name}, which ends at ${showPosition(endOf(timeline))}`
+}
+
+function wait(reason: WaitDecision['reason'], message: string): WaitDecision {
+  return { type: 'wait', reason, message }
+}
