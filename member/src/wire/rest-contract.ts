@@ -563,6 +563,15 @@ const KeyVersionSchema = Type.Object({
     count('The revision at which the key was created, as of this version.'),
   ),
   lease: Type.Optional(Type.String({ description: 'The id of the lease, in hex.' })),
+  expiresAt: Type.Optional(
+    Type.String({ format: 'date-time', description: 'The last deadline that this version had.' }),
+  ),
+  cause: Type.Optional(
+    Type.Enum(['expiry', 'maybeEviction', 'maybeLease'], {
+      description:
+        'The deleted key was past its deadline, was disposable, or had a lease that has ended. This is absent if the version before the deletion has been compacted.',
+    }),
+  ),
   value: Type.Optional(Type.String()),
   valueBase64: Type.Optional(
     Type.String({ description: 'This replaces a `value` that is not UTF-8.' }),

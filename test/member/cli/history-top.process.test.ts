@@ -2,6 +2,7 @@
 // members with authentication on. The tests share the cluster and run in order.
 
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { connect } from '../../../member/src/sdk/index.ts'
 import type { KeyHistory } from '../../../member/src/wire/rest-contract.ts'
 import { EtcdClient } from '../../etcd-api/support/etcd-client.ts'
 import { DEADLINE_MS } from '../../support/eventually.ts'
@@ -94,6 +95,35 @@ test('the time of a version leads back to its revision, and other times are refu
     'INVALID_ARGUMENT',
     'INVALID_ARGUMENT',
   ])
+})
+
+test('get shows a deadline, and history tells an expiry from other deletions', async () => {
+  await using client = connect({
+    endpoints: clientUrl(0),
+    user: 'root',
+    password: ROOT_LOGIN.password,
+  })
+  const { kv } = client
+  await kv.put('brief', 'x', { ttlSeconds: 600 })
+  const expiresAt = (await kv.expiry('brief'))!.expiresAt.getTime()
+  const shown = JSON.parse(await printed('get', 'brief', '-o', 'json')) as { expiresAt: string }
+  expect(Date.parse(shown.expiresAt)).toBe(expiresAt)
+  expect(await printed('get', 'brief')).toContain(`xexpires at ${shown.expiresAt}, in `)
+  await kv.delete('brief')
+  await kv.put('brief', 'x', { disposable: 'cache' })
+  await kv.delete('brief')
+  await kv.put('brief', 'x', { ttlSeconds: 600 })
+  await kv.touch('brief', { ttlSeconds: 1 })
+  await expect.poll(async () => (await kv.get('brief')).value).toBeUndefined()
+  const table = await printed('history', 'brief')
+  expect(table.match(/expired|(evicted or )?deleted/g)).toEqual([
+    'expired',
+    'evicted or deleted',
+    'deleted',
+  ])
+  expect(table).toContain(shown.expiresAt)
+  const [held] = await client.lock('a', () => Array.fromAsync(kv.list({ prefix: 'lock/' })))
+  expect(await printed('history', held!.key, '--limit=1')).toContain('lease ended or deleted')
 })
 
 test("top counts other members' clients, and each front end logs slow requests without keys", async () => {

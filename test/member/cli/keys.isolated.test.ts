@@ -185,7 +185,7 @@ test('a watch that has long received only heartbeats reconnects when its respons
   expect((await command('watch', '--endpoints', url)).stderr).toContain('(REVISION_COMPACTED)')
 })
 
-test.each([['get', '--prefix'], ['watch']])(
+test.each([['get', '--prefix'], ['watch'], ['watch', '--prefix']])(
   '%s encodes a space in its prefix as %%20, because a member reads a plus sign literally',
   async (...argv) => {
     const targets: string[] = []

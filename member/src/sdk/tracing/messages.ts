@@ -17,3 +17,10 @@ export interface LockTrace extends CallTrace {
   /** This is set once the wait has ended without an error. Only `tryLock` can give false. */
   readonly result?: { readonly acquired: boolean }
 }
+
+/** The message of the channel `raftbase:connection`. */
+export interface ConnectionTrace {
+  /** The name of the object that `openCluster` has returned. */
+  readonly name: string
+  readonly isReady: boolean
+}

@@ -6,6 +6,11 @@ import { type Bytes, bytesOf, escapeKey } from './bytes.ts'
 import { formatBytes, formatCount, listed } from './format.ts'
 
 const USERS_LISTED_MAX = 3
+const DELETIONS = {
+  expiry: 'expired',
+  maybeEviction: 'evicted or deleted',
+  maybeLease: 'lease ended or deleted',
+} satisfies Record<NonNullable<KeyVersion['cause']>, string>
 
 export interface UsageRow {
   /** A prefix ends with `*`, and a single key does not. */
@@ -34,8 +39,8 @@ export function formatShare(share: number): string {
   return share < 0.01 ? '<1%' : `${Math.round(100 * share)}%`
 }
 
-export function changeOf({ type, version }: KeyVersion): string {
-  if (type === 'delete') return 'deleted'
+export function changeOf({ type, version, cause }: KeyVersion): string {
+  if (type === 'delete') return (cause && DELETIONS[cause]) ?? 'deleted'
   return version === 1 ? 'created' : 'changed'
 }
 

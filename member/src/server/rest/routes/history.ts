@@ -88,11 +88,14 @@ function whatPrecedes(oldest: KeyValue | undefined, compactRevision: number): Ke
   return compactRevision > 0 ? 'unknown' : 'none'
 }
 
-function describe(kv: KeyValue, { stateMachine }: ServingMember): KeyVersion {
-  const { modRevision: revision, version, createRevision, lease } = kv
-  const written = stateMachine.revisions.describe(revision)
+function describe(kv: KeyValue, member: ServingMember): KeyVersion {
+  const { modRevision: revision, version, createRevision, lease, deadlineMs } = kv
+  const written = member.stateMachine.revisions.describe(revision)
   const by = defined({ time: written && showTime(written.timeMs), user: written?.user })
-  if (version === 0) return { revision, type: 'delete', ...by }
+  if (version === 0) {
+    const cause = causeOf(kv, written?.timeMs ?? 0, member)
+    return { revision, type: 'delete', ...by, ...defined({ cause }) }
+  }
   return {
     revision,
     type: 'put',
@@ -100,7 +103,22 @@ function describe(kv: KeyValue, { stateMachine }: ServingMember): KeyVersion {
     version,
     createRevision,
     ...(lease === '' ? {} : { lease }),
+    ...(deadlineMs === undefined ? {} : { expiresAt: showTime(deadlineMs) }),
   }
+}
+
+/** The store does not record why it deleted a key, but the version before the deletion may tell. */
+function causeOf(
+  { key, modRevision }: KeyValue,
+  timeMs: number,
+  { stateMachine }: ServingMember,
+): KeyVersion['cause'] {
+  const before = { key, revision: modRevision - 1, limit: 1, bytesMax: 0 }
+  const [last] = stateMachine.store.versions(before).kvs
+  if (last === undefined) return undefined
+  if ((last.deadlineMs ?? Infinity) <= timeMs) return 'expiry'
+  if (last.disposable !== undefined) return 'maybeEviction'
+  return last.lease === '' || stateMachine.leases.has(last.lease) ? undefined : 'maybeLease'
 }
 
 /** Yields the JSON of a KeyHistory. */

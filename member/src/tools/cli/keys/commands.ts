@@ -22,7 +22,8 @@ export const KEY_COMMANDS: readonly Command[] = [
     settings: [PREFIX, ...CLIENT_SETTINGS],
     example: 'raftbase get greeting',
     about: `The value is printed unchanged; a newline is added only on a terminal. Reads are linearizable:
-they see every write that any member has already acknowledged.`,
+they see every write that any member has already acknowledged. If the key has a deadline, that goes
+to standard error, or with -o json into the result.`,
     exitCodes: '0 printed, 1 no such key, refused or failed, 2 malformed command line',
     run: async (command, argv) => (await load()).runGet(command, argv),
   },
@@ -51,7 +52,10 @@ they see every write that any member has already acknowledged.`,
     name: 'watch',
     summary: 'print changes to keys as they happen',
     arguments: [{ name: 'PREFIX', isOptional: true }],
-    settings: CLIENT_SETTINGS,
+    settings: [
+      { ...PREFIX, help: 'changes nothing, because the argument is always a prefix' },
+      ...CLIENT_SETTINGS,
+    ],
     example: 'raftbase watch jobs/',
     about: `The command prints one line for each change to a key that begins with PREFIX, until Ctrl-C. If
 a member fails, it resumes at another endpoint without missing a change. With -o json, each line is a JSON
@@ -81,8 +85,9 @@ object.`,
       ...CLIENT_SETTINGS,
     ],
     example: 'raftbase history config/app',
-    about: `The list begins with the newest version and includes deletions, so it works for a deleted key too.
-It reaches back to the last compaction. The table shortens values; -o json has them whole.`,
+    about: `The list begins with the newest version and includes deletions and expiries, so it works for a key
+that is gone. It reaches back to the last compaction. The table shortens values; -o json has them
+whole.`,
     exitCodes: '0 shown, 1 no versions, refused or failed, 2 malformed command line',
     run: async (command, argv) => (await import('./history.ts')).runHistory(command, argv),
   },

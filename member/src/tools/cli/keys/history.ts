@@ -52,7 +52,11 @@ function render(page: KeyHistory): string {
       : `There are older versions: continue with --revision ${page.next}`,
   ]
   const lines = notes.filter((note) => note !== undefined).map((note) => `${note}\n`)
-  return renderTable(HEADINGS, page.versions.map(cellsOf)) + lines.join('')
+  const hasDeadlines = page.versions.some(({ expiresAt }) => expiresAt !== undefined)
+  const row = (cells: readonly string[], deadline = '-') =>
+    hasDeadlines ? cells.toSpliced(-1, 0, deadline) : cells
+  const rows = page.versions.map((version) => row(cellsOf(version), version.expiresAt))
+  return renderTable(row(HEADINGS, 'EXPIRES'), rows) + lines.join('')
 }
 
 function cellsOf(version: KeyVersion): readonly string[] {

@@ -1,10 +1,13 @@
 // `raftbase get`, `put` and `delete`. A write is retried only if it was certainly not applied,
 // because another client may have written the key since.
 
+import { escapeControls } from '../../../../../lib/config/config.ts'
 import { reasonOf } from '../../../../../lib/net/connection-reason.ts'
+import { printError } from '../../../../../lib/process/terminal.ts'
 import { REQUEST_BYTES_MAX } from '../../../config/limits.ts'
 import type { KeyList } from '../../../wire/rest-contract.ts'
 import { CommandError, type Printed, runClientCommand } from '../client/command.ts'
+import type { ClientFlags } from '../client/settings.ts'
 import {
   type ClusterClient,
   describeFailed,
@@ -36,7 +39,8 @@ export function runGet(command: Command, argv: readonly string[]): Promise<numbe
     command,
     argv,
     read: (flags) => ({ key: readKey(flags), isPrefix: flags.isGiven('prefix') }),
-    run: (cluster, { key, isPrefix }) => (isPrefix ? list(cluster, key) : get(cluster, key)),
+    run: (cluster, { key, isPrefix }, { output }) =>
+      isPrefix ? list(cluster, key) : get(cluster, key, output),
   })
 }
 
@@ -97,19 +101,32 @@ function pathOf(key: string): string {
   return `/v1/kv/${encodeURIComponent(key)}`
 }
 
-async function get(cluster: ClusterClient, key: string): Promise<Printed> {
+async function get(
+  cluster: ClusterClient,
+  key: string,
+  output: ClientFlags['output'],
+): Promise<Printed> {
   const { headers, bytes } = await read(cluster, pathOf(key)).catch((error: unknown) => {
     const isMissing = error instanceof ProblemError && error.problem.code === 'NOT_FOUND'
     throw isMissing ? new CommandError('there is no such key', 'NOT_FOUND') : error
   })
   const count = (name: string): number => Number(headers[`raftbase-${name}`])
   const isText = Buffer.from(bytes.toString('utf8')).equals(bytes)
+  const { 'raftbase-expires-at': expiresAt, 'raftbase-lease': lease } = headers
+  const remainingMs = expiresAt === undefined ? undefined : count('remaining-ms')
   const json = {
     key,
     ...(isText ? { value: bytes.toString('utf8') } : { valueBase64: bytes.toString('base64') }),
     createRevision: count('create-revision'),
     modRevision: count('mod-revision'),
     version: count('version'),
+    expiresAt,
+    remainingMs,
+    lease,
+  }
+  if (remainingMs !== undefined && output !== 'json') {
+    const seconds = Math.ceil(remainingMs / 1000)
+    printError(`expires at ${escapeControls(String(expiresAt))}, in ${seconds} s\n`)
   }
   if (!process.stdout.isTTY) return { json, text: bytes }
   const text = displayValue(json)

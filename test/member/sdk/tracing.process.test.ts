@@ -1,0 +1,123 @@
+// Tracing with OpenTelemetry's real SDK, Express and three member processes.
+
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import * as api from '@opentelemetry/api'
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
+import { type HistogramMetricData, MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
+import express from 'express'
+import { expect, onTestFinished, test } from 'vitest'
+import { connect, traceCalls, type TraceOptions } from '../../../member/src/sdk/index.ts'
+import { DEADLINE_MS } from '../../support/eventually.ts'
+import { ProcessCluster } from '../../support/process-cluster.ts'
+import { Program } from './program.ts'
+
+class Reader extends MetricReader {
+  protected async onShutdown(): Promise<void> {}
+  protected async onForceFlush(): Promise<void> {}
+}
+
+/** The SDK starts after `traceCalls`, which is the harder order. */
+function startTracing(options?: TraceOptions) {
+  const stop = traceCalls(api, options)
+  const [exporter, reader] = [new InMemorySpanExporter(), new Reader()]
+  const spanProcessors = [new SimpleSpanProcessor({ exporter })]
+  api.context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
+  api.trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors }))
+  api.metrics.setGlobalMeterProvider(new MeterProvider({ readers: [reader] }))
+  onTestFinished(() => {
+    stop()
+    for (const part of [api.context, api.trace, api.metrics]) part.disable()
+  })
+  const counts = async () => {
+    const { metrics } = (await reader.collect()).resourceMetrics.scopeMetrics[0]!
+    return (metrics as HistogramMetricData[]).map(({ descriptor, dataPoints }) => {
+      const count = dataPoints.reduce((sum, { value }) => sum + value.count, 0)
+      return `${descriptor.name} ${descriptor.unit} ${count}`
+    })
+  }
+  return { stop, counts, spans: () => exporter.getFinishedSpans() }
+}
+
+test("each of 10,000 batched calls has its own request as its parent, through the leader's death", async () => {
+  const members = await ProcessCluster.create(3)
+  onTestFinished(() => members.destroy())
+  members.startAll()
+  const leader = await members.agreedLeader()
+  const endpoints = members.members.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`)
+  await using cluster = connect({ endpoints })
+  const call = { timeoutMs: DEADLINE_MS }
+  // A lock waits for the feature level, at which writes are batched and retried.
+  await cluster.lock('ready', () => undefined)
+  const { spans, counts } = startTracing({ keys: true })
+  let served = 0
+  const app = express().get('/', (_request, response) =>
+    api.trace.getTracer('test').startActiveSpan('request', async (span) => {
+      const key = span.spanContext().spanId
+      if (++served === 250) leader.child!.kill('SIGKILL')
+      for (let round = 0; round < 4; round++) {
+        const { kv } = cluster
+        await Promise.all([
+          kv.put(key, 1, call),
+          kv.increment(key, call),
+          kv.get(key, call),
+          kv.delete(key, call),
+          cluster.publish(key, 1, call),
+        ])
+      }
+      response.end()
+    }),
+  )
+  await using server = app.listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const visit = async (): Promise<void> => {
+    for (let i = 0; i < 10; i++) expect(await (await fetch(url)).text()).toBe('')
+  }
+  await Promise.all(Array.from({ length: 50 }, visit))
+  const own = spans().filter(
+    ({ parentSpanContext, attributes }) => parentSpanContext!.spanId === attributes['raftbase.key'],
+  )
+  expect([spans().length, own.length]).toEqual([10_000, 10_000])
+  expect(await counts()).toEqual(['db.client.operation.duration s 10000'])
+})
+
+test("spans have no keys, values or messages, and a lock's ends before its work", async () => {
+  const { spans, counts } = startTracing()
+  onTestFinished(traceCalls(api))
+  await using cluster = new Program().cluster
+  await cluster.lock('secret', async ({ kv }) => {
+    await cluster.tryLock('secret', () => undefined)
+    await expect(kv.put('secret', { secret: NaN })).rejects.toThrow('secret')
+  })
+  const span = (name: string, code: api.SpanStatusCode, more = {}) => {
+    const attributes = { 'db.system.name': 'raftbase', 'db.operation.name': name, ...more }
+    return [name, api.SpanKind.CLIENT, { code }, attributes, []]
+  }
+  const { UNSET, ERROR } = api.SpanStatusCode
+  const code = 'INVALID_ARGUMENT'
+  expect(
+    spans().map((one) => [one.name, one.kind, one.status, one.attributes, one.events]),
+  ).toEqual([
+    span('lock', UNSET),
+    span('tryLock', UNSET, { 'raftbase.acquired': false }),
+    span('kv.put', ERROR, { 'error.type': code, 'db.response.status_code': code }),
+  ])
+  expect((await counts()).toSorted()).toEqual([
+    'db.client.operation.duration s 1',
+    'raftbase.lock.wait.duration s 2',
+  ])
+})
+
+test('requireParentSpan leaves out only spans, and nothing is recorded after the stop', async () => {
+  const { spans, counts, stop } = startTracing({ requireParentSpan: true })
+  const { kv } = new Program().cluster
+  await kv.put('a', 1)
+  await api.trace.getTracer('test').startActiveSpan('request', () => kv.get('a'))
+  stop()
+  await kv.get('a')
+  expect(spans().map(({ name }) => name)).toEqual(['kv.get'])
+  expect(await counts()).toEqual(['db.client.operation.duration s 2'])
+  expect(() => traceCalls(api.trace as never)).toThrow('import * as api')
+})
