@@ -1,3 +1,5 @@
+// Tests the delays between retries.
+
 import { expect, test } from 'vitest'
 import { Backoff } from '../../lib/backoff.ts'
 import { SeededPrng } from '../../lib/prng.ts'

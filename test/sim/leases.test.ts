@@ -7,7 +7,7 @@ import { Scenario } from './scenario.ts'
 class Question implements WaitingLease {
   readonly renews = true
   number = 0
-  deadlineMs = 0
+  timeoutAtMs = 0
   sentAtMs: number | undefined
   isAnswered = false
   readonly lease: string

@@ -121,8 +121,6 @@ class OrderedCalls {
   readonly #forgets: boolean
   /** The contents that each prefix may have in the end. */
   readonly #allowed = new Map<string, readonly string[]>()
-  /** The requests for which the proxy passed on only its retry's refusal (docs/calls.md#retries). */
-  readonly #masked: Buffer[] = []
 
   constructor(seed: number, { forgets }: { readonly forgets: boolean }) {
     this.#programs = new Programs(seed, { leases: true })
@@ -171,7 +169,7 @@ class OrderedCalls {
       calls.push({
         name,
         step,
-        ending: this.#outcomeOf(OPERATIONS[name]!.call(kv, step), prefix, step.options),
+        ending: this.#outcomeOf(OPERATIONS[name]!.call(kv, step), step.options),
       })
       // A transaction takes its place in the order at its commit.
       if (name === 'transaction' || this.#prng.next(5) === 0) await this.#sleep(this.#prng.next(5))
@@ -186,7 +184,8 @@ class OrderedCalls {
       story.push(`${name} ${step.key} ${step.value}${outcome === 'notApplied' ? ' (failed)' : ''}`)
       if (outcome === 'notApplied') continue
       // A read of a forgotten session runs again, and may then see a later write of its batch.
-      if (name === 'get' && this.#forgets && outcomes.includes('unknown')) continue
+      const isRead = name === 'get' || name === 'list'
+      if (isRead && this.#forgets && outcomes.includes('unknown')) continue
       check('order', `the last of ${story.join(', ')}`, outcome.result, [
         OPERATIONS[name]!.expected(model, step),
       ])
@@ -211,7 +210,7 @@ class OrderedCalls {
             async (keys) => keys.put(key, Number((await keys.get(key)).value ?? 0) + 1),
             options,
           )
-    const outcome = await this.#outcomeOf(call, key, options)
+    const outcome = await this.#outcomeOf(call, options)
     const allowed = { applied: [`${key},1`], notApplied: [''], unknown: [`${key},1`, ''] }
     this.#allowed.set(key, allowed[typeof outcome === 'string' ? outcome : 'applied'])
   }
@@ -220,7 +219,7 @@ class OrderedCalls {
     return this.#prng.next(hurriedOneIn) === 0 ? { timeoutMs: 1 + this.#prng.next(300) } : PATIENT
   }
 
-  async #outcomeOf(call: Promise<unknown>, prefix: string, options: CallOptions): Promise<Outcome> {
+  async #outcomeOf(call: Promise<unknown>, options: CallOptions): Promise<Outcome> {
     try {
       return { result: await call }
     } catch (error) {
@@ -231,8 +230,7 @@ class OrderedCalls {
       if (code === undefined) world.fail(error)
       else if (!isExcused)
         world.fail(new CheckFailure('definite result', `${code}: ${String(error)}`))
-      const isMasked = this.#masked.some((request) => request.includes(prefix))
-      if (code !== 'OUTCOME_UNKNOWN' && !isMasked) return 'notApplied'
+      if (code !== 'OUTCOME_UNKNOWN') return 'notApplied'
       this.tally.unknown++
       return 'unknown'
     }
@@ -256,12 +254,7 @@ class OrderedCalls {
       const mayRepeat = fate <= 2 || reply.message !== undefined
       if (mayRepeat && fate % 3 === 0) void repeat(prng.next(prng.next(2) === 0 ? 50 : LATE_MS_MAX))
       // It may also pass on the response to its own retry, which has certainly been sent.
-      if (fate === 4) {
-        const again = await repeat(prng.next(50))
-        if (again.isUnsent) return LOST
-        if (again.message === undefined) this.#masked.push(Buffer.from(request))
-        return again
-      }
+      if (fate === 4) return repeat(prng.next(50)).then((again) => (again.isUnsent ? LOST : again))
       if (fate > 2) return reply
       this.tally.lost++
       await this.#sleep(prng.next(500))

@@ -1,88 +1,96 @@
 // Sends a program's calls on keys so that they take effect in the order in which it made them
-// (docs/decisions/network.md#0090). A call waits here, within its timeout, for the earlier calls
-// that it conflicts with, unless it can follow them in their batch.
+// (docs/decisions/network.md#0090). A call waits here for the earlier calls that it conflicts with,
+// unless it can follow them in their batch.
+//
+// Each turn of the event loop sends one shipment. The calls that do not fit go to the backlog, which
+// has its own limit of requests in flight, so the calls of later turns pass a burst.
 
+import { invariant } from '../../../lib/assert.ts'
 import { equalBytes } from '../../../lib/bytes.ts'
-import type { TimerHandle } from '../../../lib/clock.ts'
 import { hasCode } from '../../../lib/errors.ts'
-import type { CallOptions } from './channel.ts'
-import { BATCH_CALLS_MAX } from '../wire/batch-limits.ts'
-import { type Batched, ClientSession } from './client-session.ts'
-import { isAwaited, KeyOrder, type KeyUse, type Place } from './key-order.ts'
-import {
-  DEADLINES,
-  EXPIRING_PUT,
-  EXPIRING_TXN,
-  expiringTxnOf,
-  INCREMENT,
-  type Method,
-} from './methods.ts'
-import { type Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
 import type { AbortListeners } from './abort-listeners.ts'
+import { Backlog } from './backlog.ts'
+import { Batch } from './batch.ts'
+import type { CallOptions } from './channel.ts'
+import { ClientSession } from './client-session.ts'
+import { isAwaited, KeyOrder, type KeyUse } from './key-order.ts'
+import { EXPIRING_PUT, EXPIRING_TXN, expiringTxnOf, INCREMENT, type Method } from './methods.ts'
+import { countTime, type QueueOptions, QueueTimeouts, silenceMsOf } from './queue-timeouts.ts'
+import { isBlocked, isOpen, isRead, moveTo, type QueuedCall, type Route } from './queued-call.ts'
+import { type Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
+import type { UnfinishedWrites } from './unfinished-writes.ts'
 import type { WriteGate } from './write-gate.ts'
 
-/** This leaves room to wrap a read in a transaction. */
-const CALL_OVERHEAD_BYTES = 8
-const NOT_SENT = 'the call was not sent: earlier ones got no answer in time'
+/** A shipment has at most this many calls outside its batches. */
+const SINGLES_MAX = 64
 
 export interface KeyCall<Request, Response, Result> extends KeyUse {
   readonly method: Method<Request, Response>
   readonly request: Request
   /** Runs in the call's place if the server lacks the method. It must not use this queue. */
-  readonly fallback?: (() => Promise<Result>) | undefined
-}
-
-interface Queued extends Batched {
-  readonly fallback: (() => Promise<unknown>) | undefined
-  readonly resolve: (result: never) => void
-  readonly reject: (error: unknown) => void
-  place: Place<Queued> | undefined
-  /** A call is 'held' by the write gate, and 'refused' while it waits to run its fallback. */
-  state: 'held' | 'waiting' | 'sent' | 'refused'
-  hasPrefix: boolean
-  readonly serial: number
-  timeoutAtMs: number
-  /** The timeout starts again at the end of the call's turn, since the program may block until then. */
-  restartMs: number | undefined
-  timer: TimerHandle | undefined
-  onAbort: (() => void) | undefined
+  readonly fallback?: ((options: CallOptions) => Promise<Result>) | undefined
 }
 
 interface QueueParts {
   readonly sender: Sender
   readonly gate: WriteGate
   readonly aborts: AbortListeners
+  readonly unfinished: UnfinishedWrites
   readonly newId: () => string
+  readonly warn: (key: string, message: string) => void
   readonly endOfTurn?: (send: () => void) => void
+}
+
+/** The number of batches that may still be sent, and the share of one that a single call takes. */
+interface Room {
+  free: number
+  readonly single: number
+}
+
+/** Reads get a batch of their own, which needs no fsync, unless a write waits for them. */
+interface Shipment {
+  readonly reads: Batch
+  readonly writes: Batch
+  readonly singles: QueuedCall[]
 }
 
 export class CallQueue {
   readonly #sender: Sender
   readonly #gate: WriteGate
   readonly #aborts: AbortListeners
-  readonly #order = new KeyOrder<Queued>((call) => this.#start(call))
+  readonly #unfinished: UnfinishedWrites
+  readonly #session: ClientSession
+  readonly #timeouts: QueueTimeouts
+  readonly #endOfTurn: (send: () => void) => void
+  readonly #order = new KeyOrder<QueuedCall>((call) => this.#start(call))
+  readonly #backlog = new Backlog()
+  readonly #turnRoom: Room = { free: 32, single: 0 }
+  readonly #backlogRoom: Room = { free: 16, single: 1 / 16 }
   #writeCount = 0
   #callCount = 0
-  readonly #session: ClientSession<Queued>
-  readonly #endOfTurn: (send: () => void) => void
-  /** The calls that nothing blocks and that wait for a batch. */
-  #free: Queued[] = []
+  /** The serial number of this turn's first call. */
+  #turnSerial = 0
+  /** The time of the latest flush. */
+  #nowMs = 0
+  /** The calls that nothing blocks and that wait for the end of the turn. */
+  #free: QueuedCall[] = []
   /** The calls that began to wait in this turn. Most of them leave at its end, and need no timer. */
-  #untimed: Queued[] = []
+  #untimed: QueuedCall[] = []
   #isScheduled = false
 
-  constructor({ sender, gate, aborts, newId, endOfTurn }: QueueParts) {
+  constructor({ sender, gate, aborts, unfinished, newId, warn, endOfTurn }: QueueParts) {
+    const failed = (call: QueuedCall, error: unknown): void => this.#fail(call, error)
     this.#endOfTurn = endOfTurn ?? ((send) => void Promise.resolve().then(send))
     this.#session = new ClientSession(sender, newId, {
       succeeded: (call, response) => this.#succeed(call, response),
-      failed: (call, error) => this.#fail(call, error),
-      returned: (call) => this.#wait(call, 'waiting'),
-      isBlocked: (call) => call.place!.blockedCount > 0,
-      hasRoom: () => this.#free.length > 0 && this.#schedule(),
+      failed,
+      returned: (call, route) => this.#wait(call, route),
     })
+    this.#timeouts = new QueueTimeouts(sender, { timedOut: failed, warn })
     this.#sender = sender
     this.#gate = gate
     this.#aborts = aborts
+    this.#unfinished = unfinished
   }
 
   /** True if a write has begun and not ended. */
@@ -93,218 +101,219 @@ export class CallQueue {
   /** The call has its place in the order when this returns. */
   call<Request, Response, Result = never>(
     keyCall: KeyCall<Request, Response, Result>,
-    { signal, timeoutMs = TIMEOUT_MS }: CallOptions,
+    options: QueueOptions,
   ): Promise<Response | Result> {
     return new Promise((resolve, reject) => {
+      const { signal, timeoutMs = TIMEOUT_MS } = options
       signal?.throwIfAborted()
       const { method, request, fallback } = keyCall
-      const call: Queued = {
+      const madeAtMs = this.#sender.clock.monotonicMs()
+      const call: QueuedCall = {
         method,
         bytes: method.encode(request),
-        timeoutAtMs: this.#sender.clock.monotonicMs() + timeoutMs,
         signal,
-        isInDoubt: false,
-        isAlone: method.batchKind === undefined,
-        isLogged: false,
-        hasEnded: false,
-        hasPrefix: false,
-        restartMs: this.#gate.isOpen ? timeoutMs : undefined,
+        state: 'held',
+        route: method.batchKind === undefined ? 'single' : 'batch',
         serial: this.#callCount++,
+        delaysClose: method.isRead !== true && this.#unfinished.maybeBegin(),
         fallback,
         resolve,
         reject,
-        place: undefined,
-        state: 'held',
+        place: undefined!,
+        silenceMs: silenceMsOf(options),
+        madeAtMs,
+        queuedMs: 0,
+        sentMs: 0,
+        sendCount: 0,
+        timeoutAtMs: madeAtMs + timeoutMs,
         timer: undefined,
         onAbort: undefined,
       }
       call.place = this.#order.add(call, keyCall)
-      call.hasPrefix = call.place.spans.some(({ isPrefix }) => isPrefix)
-      if (method.isRead === true) call.isAlone ||= call.hasPrefix
-      else this.#writeCount++
+      if (!isRead(call)) this.#writeCount++
       if (signal !== undefined) {
         this.#aborts.add(signal, (call.onAbort = () => this.#fail(call, signal.reason)))
       }
-      if (method.isRead === true || this.#gate.isOpen) this.#wait(call, 'waiting')
-      else {
-        this.#gate.pass(timerMsOf(timeoutMs) ?? Infinity, signal).then(
-          () => this.#wait(call, 'waiting'),
-          (error: unknown) => this.#fail(call, error),
-        )
-      }
+      if (isRead(call) || this.#gate.isOpen) return this.#wait(call, call.route)
+      this.#schedule()
+      this.#gate.pass(timerMsOf(timeoutMs) ?? Infinity, signal).then(
+        () => this.#wait(call, call.route),
+        (error: unknown) => this.#fail(call, error),
+      )
     })
   }
 
-  #wait(call: Queued, state: 'waiting' | 'refused'): void {
-    if (call.hasEnded) return
-    call.state = state
-    if (call.place!.blockedCount === 0) this.#start(call)
-    if (call.state !== state) return
+  #wait(call: QueuedCall, route: Route): void {
+    if (!isOpen(call)) return
+    if (call.state === 'sent') countTime(call, this.#sender.clock.monotonicMs())
+    moveTo(call, 'waiting')
+    call.route = route
+    if (!isBlocked(call)) this.#start(call)
     this.#untimed.push(call)
     this.#schedule()
   }
 
-  #limitWait(call: Queued): void {
-    if (call.state === 'sent' || call.hasEnded) return
-    const leftMs = timerMsOf(call.timeoutAtMs - this.#sender.clock.monotonicMs())
-    if (leftMs === undefined) return
-    const onLate = (): void => this.#fail(call, this.#sender.timeoutError(NOT_SENT))
-    call.timer ??= this.#sender.timers.after(Math.ceil(leftMs), onLate)
-  }
-
-  #start(call: Queued): void {
-    if (call.state === 'refused') void this.#fallBack(call)
-    else if (call.state !== 'waiting') return
-    else if (call.isAlone || !this.#session.isAvailable) this.#sendSingly(call)
-    else {
-      this.#free.push(call)
-      this.#schedule()
-    }
+  #start(call: QueuedCall): void {
+    if (call.state !== 'waiting') return
+    this.#free.push(call)
+    this.#schedule()
   }
 
   #schedule(): void {
-    if (!this.#isScheduled) this.#endOfTurn(() => this.#flush())
+    if (!this.#isScheduled) this.#endOfTurn(this.#flush)
     this.#isScheduled = true
   }
 
-  /** Reads get batches of their own, which need no fsync, unless a write waits for them. */
-  #flush(): void {
+  readonly #flush = (): void => {
     this.#isScheduled = false
-    const [free, untimed] = [this.#free, this.#untimed]
+    const untimed = this.#untimed
     this.#untimed = []
-    const nowMs = this.#sender.clock.monotonicMs()
+    const nowMs = (this.#nowMs = this.#sender.clock.monotonicMs())
+    // A timeout starts at the end of the call's turn, since the program may block until then.
     for (const call of untimed) {
-      if (call.restartMs !== undefined) call.timeoutAtMs = nowMs + call.restartMs
-      call.restartMs = undefined
+      if (call.serial < this.#turnSerial) continue
+      call.timeoutAtMs += nowMs - call.madeAtMs
+      call.madeAtMs = nowMs
     }
-    let at = 0
-    while (at < free.length && this.#session.hasRoom) {
-      const [reads, writes] = [new Batch(this.#session.bytesMax), new Batch(this.#session.bytesMax)]
-      for (; at < free.length; at++) {
-        const call = free[at]!
-        if (call.hasEnded) continue
-        const batch = call.method.isRead === true && !isAwaited(call.place!) ? reads : writes
-        if (!this.#session.isAvailable || !isBatchable(call)) this.#sendSingly(call)
-        else if (!batch.maybeAdd(call)) break
-      }
-      this.#sendBatch(reads)
-      this.#sendBatch(writes)
+    this.#turnSerial = this.#callCount
+    this.#sendTurn()
+    while (!this.#backlog.isEmpty && this.#hasRoom(this.#backlogRoom)) {
+      const shipment = this.#newShipment()
+      this.#backlog.offer((call) => this.#maybeAdd(shipment, call))
+      this.#ship(shipment, this.#backlogRoom)
     }
-    while (free[at]?.hasEnded === true) at++
-    if (at > 0) this.#free = free.slice(at)
-    for (const call of untimed) this.#limitWait(call)
+    // A long outage must not keep the calls that have timed out.
+    this.#backlog.offer(declined)
+    for (const call of untimed) this.#timeouts.limit(call, nowMs)
   }
 
-  #sendBatch(batch: Batch): void {
-    const { calls } = batch
-    if (calls.length === 0) return
-    this.#order.extend(
-      calls.map(({ place }) => place!),
-      (call) => batch.maybeAdd(call),
-    )
-    if (calls.length === 1 && calls[0]!.method.isRead === true) {
-      this.#sendSingly(calls[0]!, true)
+  #sendTurn(): void {
+    const free = this.#free
+    if (free.length === 0) return
+    if (!this.#hasRoom(this.#turnRoom)) {
+      if (!isOpen(free[free.length >> 1]!)) this.#free = free.filter(isOpen)
       return
     }
-    calls.sort((a, b) => a.serial - b.serial)
-    // A member runs reads after all writes, so a read that a write follows must go through the log.
-    const lastFollower = calls.findLastIndex(
-      ({ method, place }) => method.isRead !== true && place!.blockedCount > 0,
-    )
-    for (let i = 0; i < calls.length; i++) {
-      const call = calls[i]!
-      markSent(call).isLogged =
-        call.method.isRead !== true || (i < lastFollower && isAwaited(call.place!))
+    this.#free = []
+    const shipment = this.#newShipment()
+    for (const call of free)
+      if (isOpen(call) && !this.#maybeAdd(shipment, call)) this.#backlog.add(call)
+    this.#ship(shipment, this.#turnRoom)
+  }
+
+  #hasRoom({ free }: Room): boolean {
+    return free > 0 && this.#session.hasRoom
+  }
+
+  #newShipment(): Shipment {
+    return { reads: new Batch(this.#session), writes: new Batch(this.#session), singles: [] }
+  }
+
+  #maybeAdd({ reads, writes, singles }: Shipment, call: QueuedCall): boolean {
+    const { route, place, state } = call
+    if (state !== 'waiting') invariant(false, 'a free call is not waiting', { state })
+    const isLoneRead = isRead(call) && !isAwaited(place)
+    // A list may be too long for a batch, so it joins one only to keep its order.
+    const isSingle = route === 'single' || route === 'fallback' || (isLoneRead && place.hasPrefix)
+    if (!isSingle && this.#session.isAvailable(this.#nowMs))
+      return (isLoneRead ? reads : writes).maybeAdd(call)
+    if (singles.length === SINGLES_MAX) return false
+    singles.push(call)
+    return true
+  }
+
+  #ship({ reads, writes, singles }: Shipment, room: Room): void {
+    for (const first of singles) {
+      for (const call of this.#withEqualIncrements(first)) void this.#sendSingly(call, room)
     }
-    void this.#session.send(calls)
+    if (reads.calls.length > 0) this.#sendBatch(reads, room)
+    if (writes.calls.length > 0) this.#sendBatch(writes, room)
+  }
+
+  #sendBatch(batch: Batch, room: Room): void {
+    const { calls } = batch
+    this.#order.extend(
+      calls.map(({ place }) => place),
+      (call) => batch.maybeAdd(call),
+    )
+    if (calls.length === 1 && isRead(calls[0]!)) return void this.#sendSingly(calls[0]!, room)
+    batch.seal()
+    for (const call of calls) this.#markSent(call)
+    room.free--
+    void this.#session.send(batch).then(() => this.#release(room, 1))
   }
 
   /** Equal increments of a key commute, so those that follow each other leave together. */
-  #sendSingly(first: Queued, isLastOfTurn = false): void {
-    const places = [first.place!]
-    if (first.method === INCREMENT) {
-      this.#order.extend(
-        places,
-        ({ state, method, bytes }) =>
-          state === 'waiting' && method === INCREMENT && equalBytes(bytes, first.bytes),
-      )
-    }
-    for (const place of places) {
-      const call = markSent(place.call!)
-      const single =
-        call.method === EXPIRING_PUT
-          ? { ...call, method: EXPIRING_TXN, bytes: expiringTxnOf(call.bytes) }
-          : call
-      this.#sender.send(single, isLastOfTurn).then(
-        (response) => this.#succeed(call, response),
-        (error: unknown) => this.#failOrFallBack(call, error),
-      )
-    }
+  #withEqualIncrements(first: QueuedCall): QueuedCall[] {
+    const commutes = ({ state, route, method, bytes }: QueuedCall): boolean =>
+      method === INCREMENT &&
+      state === 'waiting' &&
+      route !== 'fallback' &&
+      equalBytes(bytes, first.bytes)
+    if (!commutes(first)) return [first]
+    const places = [first.place]
+    this.#order.extend(places, commutes)
+    return places.map(({ call }) => call!)
   }
 
-  #failOrFallBack(call: Queued, error: unknown): void {
-    if (call.fallback && hasCode(error, 'LEVEL_UNSUPPORTED')) this.#wait(call, 'refused')
-    else this.#fail(call, error)
-  }
-
-  async #fallBack(call: Queued): Promise<void> {
+  async #sendSingly(call: QueuedCall, room: Room): Promise<void> {
+    this.#markSent(call)
+    room.free -= room.single
     try {
-      this.#succeed(call, await markSent(call).fallback!())
+      this.#succeed(call, await this.#requestOf(call))
     } catch (error) {
-      this.#fail(call, error)
+      const hasFallback = call.fallback !== undefined && call.route !== 'fallback'
+      if (hasFallback && hasCode(error, 'LEVEL_UNSUPPORTED')) this.#wait(call, 'fallback')
+      else this.#fail(call, error)
     }
+    this.#release(room, room.single)
   }
 
-  #succeed(call: Queued, result: unknown): void {
+  #requestOf(call: QueuedCall): Promise<unknown> {
+    const { route, method, bytes, timeoutAtMs, signal } = call
+    if (route === 'fallback')
+      return call.fallback!({ timeoutMs: timeoutAtMs - this.#nowMs, signal })
+    const single =
+      method === EXPIRING_PUT
+        ? { ...call, method: EXPIRING_TXN, bytes: expiringTxnOf(bytes) }
+        : call
+    return this.#sender.send(single, true)
+  }
+
+  #markSent(call: QueuedCall): void {
+    this.#timeouts.sending(call, this.#nowMs)
+    moveTo(call, 'sent')
+  }
+
+  #release(room: Room, share: number): void {
+    room.free += share
+    this.#timeouts.requestEnded()
+    if (this.#free.length > 0 || !this.#backlog.isEmpty) this.#schedule()
+  }
+
+  #succeed(call: QueuedCall, result: unknown): void {
+    if (!isOpen(call)) return
+    if (call.state !== 'sent') invariant(false, 'a call succeeds that was not sent')
+    this.#timeouts.succeeded(call)
     call.resolve(result as never)
-    this.#end(call)
+    this.#end(call, undefined)
   }
 
-  #fail(call: Queued, error: unknown): void {
-    call.reject(error)
-    this.#end(call)
+  #fail(call: QueuedCall, error: unknown): void {
+    if (!isOpen(call)) return
+    call.reject(this.#timeouts.explain(call, error))
+    this.#end(call, error)
   }
 
-  #end(call: Queued): void {
-    if (call.hasEnded) return
-    call.hasEnded = true
-    if (call.method.isRead !== true) this.#writeCount--
-    call.timer?.cancel()
+  #end(call: QueuedCall, error: unknown): void {
+    moveTo(call, 'ended')
+    if (!isRead(call)) this.#writeCount--
+    if (call.delaysClose) this.#unfinished.end(error)
     if (call.onAbort !== undefined) this.#aborts.delete(call.signal, call.onAbort)
-    this.#order.remove(call.place!)
+    this.#order.remove(call.place)
   }
 }
 
-/** The calls of one batch, within the limits of member/proto/batch.proto. */
-class Batch {
-  readonly calls: Queued[] = []
-  #freeBytes: number
-
-  constructor(bytesMax: number) {
-    this.#freeBytes = bytesMax
-  }
-
-  maybeAdd(call: Queued): boolean {
-    if (call.state !== 'waiting' || !isBatchable(call) || this.calls.length === BATCH_CALLS_MAX)
-      return false
-    const bytes = call.hasPrefix ? Infinity : call.bytes.length + CALL_OVERHEAD_BYTES
-    if (bytes > this.#freeBytes && this.calls.length > 0) return false
-    this.#freeBytes -= bytes
-    this.calls.push(call)
-    return true
-  }
-}
-
-/** A read that a write follows travels as a transaction, which cannot read a deadline. */
-function isBatchable({ isAlone, method, place }: Queued): boolean {
-  return !isAlone && !(method === DEADLINES && isAwaited(place!))
-}
-
-/** From now on, the member keeps the call's timeout. */
-function markSent(call: Queued): Queued {
-  call.state = 'sent'
-  call.timer?.cancel()
-  call.timer = undefined
-  call.restartMs = undefined
-  return call
+function declined(): boolean {
+  return false
 }

@@ -31,6 +31,8 @@ export interface Reply {
   readonly message?: Uint8Array
   /** True if no member has seen the request. */
   readonly isUnsent?: boolean
+  /** True if the refused request did not cross the network, where a proxy may repeat it. */
+  readonly isDirect?: true
   /** The connection's error, if one kept the request from being sent, or the member's failure. */
   readonly cause?: Error | undefined
   /** True if the member got the request and stopped without responding. `status` is then local. */
@@ -41,6 +43,8 @@ export interface Reply {
 export interface Listener {
   /** If this is set, a call over the network stays open for more requests, which `send` takes. */
   readonly opened?: ((send: (request: Uint8Array) => void) => void) | undefined
+  /** True for a stream that a member without a leader serves too. */
+  readonly isLocal?: boolean | undefined
   /** True if the listener reconnects without loss, so the stream may be ended early. */
   readonly isResumable?: boolean | undefined
   message(bytes: Uint8Array): void

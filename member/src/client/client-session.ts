@@ -2,46 +2,48 @@
 // a number only once (member/proto/batch.proto). Each call in a batch keeps its own timeout.
 
 import { createHash } from 'node:crypto'
+import { invariant, unreachable } from '../../../lib/assert.ts'
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { type Code, CODES } from '../net/grpc/status.ts'
 import { BATCH_BYTES_MAX, BATCH_WINDOW } from '../wire/batch-limits.ts'
 import * as wire from '../wire/batch.gen.ts'
-import { decodeRangeRequest, newTxnRequest } from '../wire/kv.gen.ts'
 import { Writer } from '../wire/writer.ts'
+import { type Batch, type BatchLimits, deletesPrefix, isLeftOut, requestAt } from './batch.ts'
 import type { Reply } from './channel.ts'
-import { detailsOf, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
+import { detailsOf, errorOf, mayHaveHappened } from './failures.ts'
 import { BATCH_PATH, TXN } from './methods.ts'
-import { type Outgoing, PAUSE_MS_MAX, PAUSE_MS_MIN, type Sender, timerMsOf } from './sender.ts'
+import { isBlocked, isOpen, isRead, type QueuedCall, type Route } from './queued-call.ts'
+import {
+  type BatchVerdict,
+  type CallVerdict,
+  decideRetry,
+  leavesDoubt,
+  mayHideCopy,
+} from './retries.ts'
+import { type Sender, timerMsOf } from './sender.ts'
 
-const IN_FLIGHT_MAX = 32
 /** A server that has refused batches is asked again after this time, since it may be upgraded. */
 const REFUSED_MS = 1000
+/** The same holds for a member that has refused the delete of a prefix beside other writes. */
+const UNSHARED_MS = 60_000
 /** On a slow link a larger request looks like a silent member, so it is moved only once for that. */
 const SMALL_BYTES = 16 * 1024
 /** With this much room for each field's tags and lengths, the buffer of a request need not grow. */
 const FIELD_BYTES = 12
+const NO_CALLS = { calls: [], placed: [] }
 const FORGOTTEN =
   "the members no longer know this client's session, as after a restore: read the key to see whether the write was applied"
-
-export interface Batched extends Outgoing {
-  /** True if the call must be a request of its own. */
-  isAlone: boolean
-  /** True for a write, and for a read that must run between the writes of its batch. */
-  isLogged: boolean
-  hasEnded: boolean
-}
+const DEADLINE_LOST =
+  'the touch before this read has failed, and a later one has replaced the deadline: read it again'
 
 /** The queue of the calls. It ignores news of a call that has ended. */
-export interface SessionHost<Call> {
-  succeeded(call: Call, response: unknown): void
-  failed(call: Call, error: unknown): void
+export interface SessionHost {
+  succeeded(call: QueuedCall, response: unknown): void
+  failed(call: QueuedCall, error: unknown): void
   /** Takes back a call that was not applied, and sends it anew. */
-  returned(call: Call): void
-  /** Returns true if an earlier call that conflicts with this one has not ended. */
-  isBlocked(call: Call): boolean
-  hasRoom(): void
+  returned(call: QueuedCall, route: Route): void
 }
 
 interface Session {
@@ -50,63 +52,75 @@ interface Session {
   number: number
 }
 
-interface Flight<Call> {
-  readonly calls: readonly Call[]
+interface Flight {
+  readonly batch: Batch
+  /** This is 0 for a batch of reads, which is not logged. */
   readonly sequence: number
   readonly session: Session
-  readonly isLogged: boolean
   readonly begun: { readonly monotonicMs: number; readonly wallMs: number }
+  failures: number
+  /** True if a copy may have been applied. Invariant: its writes then keep their number. */
+  isInDoubt: boolean
+  /** True if further copies leave out the writes. */
+  isWithdrawn: boolean
 }
 
-export class ClientSession<Call extends Batched> {
+export class ClientSession implements BatchLimits {
   /** This shrinks if a member or a proxy has a lower limit. */
   bytesMax = BATCH_BYTES_MAX
   readonly #sender: Sender
   readonly #newId: () => string
-  readonly #host: SessionHost<Call>
+  readonly #host: SessionHost
   #session: Session | undefined
   #nextSequence = 1
   /** The numbers of the logged batches in flight, in ascending order. */
   readonly #awaited: number[] = []
-  #flightCount = 0
-  #refusedUntilMs: number | undefined
+  #refusedUntilMs = -Infinity
+  #unsharedUntilMs = -Infinity
 
-  constructor(sender: Sender, newId: () => string, host: SessionHost<Call>) {
+  constructor(sender: Sender, newId: () => string, host: SessionHost) {
     this.#sender = sender
     this.#newId = newId
     this.#host = host
   }
 
-  /** False while the server is known to take no batches. */
-  get isAvailable(): boolean {
-    if (this.#refusedUntilMs === undefined) return true
-    if (this.#sender.clock.monotonicMs() < this.#refusedUntilMs) return false
-    this.#refusedUntilMs = undefined
-    return true
+  /** Returns false while the server is known to take no batches. */
+  isAvailable(nowMs: number): boolean {
+    return nowMs >= this.#refusedUntilMs
+  }
+
+  get sharesPrefixDeletes(): boolean {
+    return this.#sender.clock.monotonicMs() >= this.#unsharedUntilMs
   }
 
   get hasRoom(): boolean {
-    const oldest = this.#awaited[0] ?? this.#nextSequence
-    return this.#flightCount < IN_FLIGHT_MAX && this.#nextSequence < oldest + BATCH_WINDOW
+    return this.#nextSequence < (this.#awaited[0] ?? this.#nextSequence) + BATCH_WINDOW
   }
 
-  /** Reports each call to the host, and never rejects. */
-  async send(calls: readonly Call[]): Promise<void> {
+  /** Reports each call of a sealed batch to the host, and never rejects. */
+  async send(batch: Batch): Promise<void> {
     const { clock } = this.#sender
-    const isLogged = calls.some((call) => call.isLogged)
+    const isLogged = batch.forms.includes('write')
     const sequence = isLogged ? this.#nextSequence++ : 0
     const session = (this.#session ??= this.#newSession())
     const begun = { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() }
     if (isLogged) this.#awaited.push(sequence)
-    this.#flightCount++
     try {
-      await this.#deliver({ calls, sequence, session, isLogged, begun })
-    } catch (error) {
-      for (const call of calls) this.#host.failed(call, error)
+      await this.#deliver({
+        batch,
+        sequence,
+        session,
+        begun,
+        failures: 0,
+        isInDoubt: false,
+        isWithdrawn: false,
+      })
+    } catch (cause) {
+      // This code leaves open whether the writes were applied.
+      const error = new RaftbaseError('INTERNAL', (cause as Error).message, { cause })
+      for (const call of batch.calls) this.#host.failed(call, error)
     }
     if (isLogged) this.#awaited.splice(this.#awaited.indexOf(sequence), 1)
-    this.#flightCount--
-    this.#host.hasRoom()
   }
 
   #newSession(): Session {
@@ -114,169 +128,190 @@ export class ClientSession<Call extends Batched> {
     return { client, number: 0 }
   }
 
-  async #deliver(flight: Flight<Call>): Promise<void> {
-    const { calls, session, isLogged } = flight
-    for (let pauseMs = PAUSE_MS_MIN; calls.some((call) => !call.hasEnded); ) {
-      const isOpening = isLogged && session.number === 0
-      const reply = await this.#attempt(flight, { isOpening, isFirst: pauseMs === PAUSE_MS_MIN })
+  async #deliver(flight: Flight): Promise<void> {
+    const { batch, session, sequence } = flight
+    while (batch.calls.some(isOpen)) {
+      const isOpening = sequence > 0 && session.number === 0
+      const reply = await this.#attempt(flight, isOpening)
       if (reply.status.code === CODES.ok) {
         const response = wire.decodeBatchResponse(reply.message ?? EMPTY_BYTES)
         if (response.isForgotten) return this.#forgotten(flight, response.idleMs)
-        if (!isOpening) return this.#report(calls, response.results)
-        if (response.session === 0) return this.#sendSingly(calls)
+        if (!isOpening) return this.#report(batch, response)
+        if (response.session === 0) return this.#unbatch(flight)
         session.number ||= response.session
         continue
       }
       const error = errorOf(reply)
-      if (!isOpening && (reply.isUnanswered === true || mayHaveHappened(error))) markInDoubt(calls)
-      // The session proves the feature level, unless the cluster has been restored since.
-      const mayLag =
-        error.details['reason'] === 'levelTooLow' && session.number > 0 && pauseMs < PAUSE_MS_MAX
-      const keepsNumber = mayLag || calls.some((call) => call.isInDoubt)
-      if (!keepsNumber && this.#maybeReturn(flight, error)) return
-      const mayRetry = mayLag || isRetryable(error, true)
-      if (!mayRetry && !keepsNumber) {
-        for (const call of calls) this.#refused(call, error)
-        return
-      }
-      for (const call of calls)
-        if (!mayRetry || this.#isLate(call, pauseMs)) this.#fail(call, error)
-      if (calls.some((call) => !call.hasEnded)) await this.#sender.pause(pauseMs)
-      pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)
+      if (sequence > 0 && !isOpening)
+        flight.isInDoubt ||= leavesDoubt(reply, error) || mayHideCopy(reply, error)
+      const pauseMs = this.#sender.backoffMs(++flight.failures)
+      const next = this.#afterFailure(flight, error, pauseMs)
+      if (next === 'retry') await this.#sender.pause(pauseMs)
+      else if (next === 'withdraw') this.#withdraw(flight, error)
+      else if (next === 'split') return this.#split(flight)
+      else if (next === 'unbatch') return this.#unbatch(flight)
+      else return
     }
   }
 
   /** An attempt ends with the earliest timeout of its calls. */
   #attempt(
-    { calls, sequence, session }: Flight<Call>,
-    { isOpening, isFirst }: { readonly isOpening: boolean; readonly isFirst: boolean },
+    { batch, sequence, session, failures, isWithdrawn }: Flight,
+    isOpening: boolean,
   ): Promise<Reply> {
     let timeoutAtMs = Infinity
-    for (const call of calls)
-      if (!call.hasEnded) timeoutAtMs = Math.min(timeoutAtMs, call.timeoutAtMs)
-    const bytes = isOpening ? 0 : calls.reduce((sum, call) => sum + call.bytes.length, 0)
-    const writer = new Writer(bytes + FIELD_BYTES * (calls.length + 4))
+    for (const call of batch.calls) {
+      if (call.state === 'sent') timeoutAtMs = Math.min(timeoutAtMs, call.timeoutAtMs)
+      else invariant(call.state === 'ended', 'a batch is sent with a call that it has returned')
+    }
+    const bytes = isOpening ? 0 : batch.bytes
+    const { calls, placed } = isOpening ? NO_CALLS : batch.encode(isWithdrawn)
+    const oldestAwaited = this.#awaited[0] ?? 0
+    const writer = new Writer(bytes + FIELD_BYTES * (calls.length + placed.length + 4))
+    const { client, number } = session
     wire.writeBatchRequest(writer, {
-      client: session.client,
-      session: session.number,
+      client,
+      session: number,
       sequence,
-      oldestAwaited: this.#awaited[0] ?? 0,
-      calls: isOpening ? [] : calls.map(wireCallOf),
+      oldestAwaited,
+      calls,
+      placed,
     })
     return this.#sender.channel.call(BATCH_PATH, writer.finish(), {
       timeoutMs: timerMsOf(timeoutAtMs - this.#sender.clock.monotonicMs()),
-      isRepeatable: isFirst || bytes <= SMALL_BYTES,
+      isRepeatable: failures === 0 || bytes <= SMALL_BYTES,
       isLastOfTurn: true,
     })
   }
 
-  /** Returns the calls to the host if the refusal may concern only the batch. */
-  #maybeReturn({ calls, session }: Flight<Call>, error: RaftbaseError): boolean {
-    if (error.code === 'REQUEST_TOO_LARGE') {
-      const bytes = calls.reduce((sum, call) => sum + call.bytes.length, 0)
-      if (calls.length === 1) calls[0]!.isAlone = true
-      else this.bytesMax = Math.min(this.bytesMax, bytes / 2)
-      for (const call of calls) this.#host.returned(call)
-      return true
+  /** Settles the calls that are not retried, and returns what becomes of the batch. */
+  #afterFailure(
+    flight: Flight,
+    error: RaftbaseError,
+    pauseMs: number,
+  ): BatchVerdict | 'retry' | 'done' {
+    const { calls, sharesPrefixDelete } = flight.batch
+    const facts = { ...flight, hasSession: flight.session.number > 0, sharesPrefixDelete }
+    const shared = { isRepeatable: true, isInDoubt: flight.isInDoubt, isBatched: true }
+    let next: 'retry' | 'done' = 'done'
+    for (const call of calls.filter(isOpen)) {
+      const isLast = this.#sender.isLastAttempt(call, pauseMs)
+      const verdict = decideRetry(error, { ...shared, isRead: isRead(call), isLast }, facts)
+      if (verdict === 'split' || verdict === 'unbatch' || verdict === 'withdraw') return verdict
+      if (verdict === 'retry') next = verdict
+      else this.#settle(call, verdict, error)
     }
-    // A proxy may admit only the methods that it knows.
-    const isBarred = !isRetryable(error, true) || Number(error.details['httpStatus']) < 500
-    if (error.code !== 'LEVEL_UNSUPPORTED' && !(isBarred && session.number === 0)) return false
-    this.#sendSingly(calls)
-    return true
+    return next
   }
 
-  #sendSingly(calls: readonly Call[]): void {
+  #settle(call: QueuedCall, verdict: Exclude<CallVerdict, 'retry'>, error: RaftbaseError): void {
+    switch (verdict) {
+      case 'sendAlone':
+        invariant(isRead(call), 'a refused write leaves its session')
+        return this.#host.returned(call, 'single')
+      case 'fail':
+      case 'unknown':
+        return this.#host.failed(call, this.#sender.finalError(verdict, error))
+      default:
+        return unreachable(verdict)
+    }
+  }
+
+  #withdraw(flight: Flight, { code }: RaftbaseError): void {
+    flight.isWithdrawn = true
+    if (code === 'INVALID_ARGUMENT')
+      this.#unsharedUntilMs = this.#sender.clock.monotonicMs() + UNSHARED_MS
+  }
+
+  #split(flight: Flight): void {
+    const { calls, bytes } = flight.batch
+    if (calls.length > 1) this.bytesMax = Math.min(this.bytesMax, bytes / 2)
+    this.#returnAll(flight, calls.length > 1 ? 'batch' : 'single')
+  }
+
+  #unbatch(flight: Flight): void {
     this.#refusedUntilMs = this.#sender.clock.monotonicMs() + REFUSED_MS
     this.#session = undefined
-    // The first call must find its followers waiting, so that it can take them along.
-    const blocked = calls.filter((call) => this.#host.isBlocked(call))
-    const free = calls.filter((call) => !this.#host.isBlocked(call))
-    for (const call of [...blocked, ...free]) this.#host.returned(call)
+    this.#returnAll(flight, 'batch')
+  }
+
+  #returnAll({ batch, sequence, isInDoubt }: Flight, route: Route): void {
+    invariant(!isInDoubt, 'a write in doubt loses its number', { sequence })
+    for (const call of batch.calls) this.#host.returned(call, route)
   }
 
   /** No batch was applied within `idleMs`, so a younger one can be sent in a new session. */
-  #forgotten({ calls, session, begun }: Flight<Call>, idleMs: number): void {
+  #forgotten({ batch, session, begun }: Flight, idleMs: number): void {
     if (this.#session === session) this.#session = undefined
     const { clock } = this.#sender
     // The monotonic clock stands still while the machine sleeps.
     const ageMs = Math.max(clock.monotonicMs() - begun.monotonicMs, clock.wallMs() - begun.wallMs)
     const details = { reason: 'sessionForgotten' }
     const isUnapplied = ageMs < idleMs / 2
-    for (const call of calls) {
-      call.isInDoubt = !isUnapplied && call.method.isRead !== true
-      if (!call.isInDoubt) this.#host.returned(call)
-      else this.#fail(call, new RaftbaseError('OUTCOME_UNKNOWN', FORGOTTEN, { details }))
+    for (const call of batch.calls) {
+      if (isUnapplied || isRead(call)) this.#host.returned(call, call.route)
+      else this.#host.failed(call, new RaftbaseError('OUTCOME_UNKNOWN', FORGOTTEN, { details }))
     }
   }
 
-  async #report(calls: readonly Call[], results: readonly wire.CallResult[]): Promise<void> {
+  /** The results hold for all copies, so a refused write may get a new number. */
+  async #report(batch: Batch, answer: wire.BatchResponse): Promise<void> {
+    const { calls, forms } = batch
+    const { results } = answer
     if (results.length !== calls.length) {
       throw new RaftbaseError('INTERNAL', 'the response does not have a result for each call')
     }
-    // A refused call cannot be retried once a write that had to follow it has been applied.
     const lastFollower = calls.findLastIndex(
-      (call, i) => call.isLogged && results[i]!.status === undefined && this.#host.isBlocked(call),
+      (call, i) => forms[i] !== 'read' && results[i]!.status === undefined && isBlocked(call),
     )
-    const retried: Call[] = []
+    const retried: QueuedCall[] = []
+    let pauseMs: number | undefined
     for (let i = 0; i < calls.length; i++) {
       const call = calls[i]!
-      if (call.hasEnded) continue
+      if (!isOpen(call)) continue
       const { response, status, sendAlone } = results[i]!
-      if (status !== undefined) {
+      const isOvertaken = i < lastFollower
+      if (status === undefined) {
+        if (forms[i] === 'placed') this.#reportPlaced(batch, i, answer)
+        else if (sendAlone) this.#host.returned(call, 'single')
+        else if (forms[i] === 'read' && isBlocked(call)) this.#host.returned(call, 'batch')
+        else this.#host.succeeded(call, batch.decode(i, response))
+      } else if (isLeftOut(status) && !isOvertaken) {
+        this.#host.returned(call, deletesPrefix(call) && !isBlocked(call) ? 'ownBatch' : 'batch')
+      } else {
         const error = callErrorOf(status)
-        const isRead = call.method.isRead === true
-        call.isInDoubt = !isRead && mayHaveHappened(error)
-        const mayRetry = i >= lastFollower && isRetryable(error, isRead)
-        if (mayRetry && !this.#isLate(call, PAUSE_MS_MIN)) retried.push(call)
-        else if (!mayRetry && i >= lastFollower) this.#refused(call, error)
-        else this.#fail(call, error)
-      } else if (sendAlone || (!call.isLogged && this.#host.isBlocked(call))) {
-        call.isAlone = sendAlone
-        this.#host.returned(call)
-      } else this.#host.succeeded(call, responseOf(call, response))
+        pauseMs ??= this.#sender.backoffMs(1)
+        const verdict = decideRetry(error, {
+          isRead: isRead(call),
+          isRepeatable: isRead(call),
+          isInDoubt: !isRead(call) && mayHaveHappened(error),
+          isLast: this.#sender.isLastAttempt(call, pauseMs),
+          isBatched: true,
+          isOvertaken,
+        })
+        if (verdict === 'retry') retried.push(call)
+        else this.#settle(call, verdict, error)
+      }
     }
-    if (retried.length > 0) await this.#sender.pause(PAUSE_MS_MIN)
-    for (const call of retried) this.#host.returned(call)
+    if (retried.length > 0) await this.#sender.pause(pauseMs!)
+    for (const call of retried) this.#host.returned(call, call.route)
   }
 
-  /** A read may have been refused only because it travelled with writes. */
-  #refused(call: Call, error: RaftbaseError): void {
-    if (call.method.isRead !== true) return this.#fail(call, error)
-    call.isAlone = true
-    this.#host.returned(call)
+  /** If the member has not run the read, it is sent alone, and keeps its place in the order. */
+  #reportPlaced(batch: Batch, position: number, { results, placed }: wire.BatchResponse): void {
+    const call = batch.calls[position]!
+    const { header } = TXN.decode(results[position]!.response)
+    // The further pages of a list are read at the revision of this header.
+    const succeed = (found: unknown) => this.#host.succeeded(call, { ...(found as object), header })
+    const fail = (error: unknown) => this.#host.failed(call, error)
+    const deadline = batch.replacedDeadline(position, results)
+    const found = placed.find((one) => one.position === position)
+    if (deadline === 'lost') fail(new RaftbaseError('TIMEOUT', DEADLINE_LOST))
+    else if (deadline !== undefined) succeed(deadline)
+    else if (found !== undefined) succeed(call.method.decode(found.response))
+    else
+      this.#sender.send({ ...call, bytes: requestAt(call, header!.revision) }).then(succeed, fail)
   }
-
-  #isLate({ timeoutAtMs }: Call, pauseMs: number): boolean {
-    return (
-      this.#sender.channel.isClosed || this.#sender.clock.monotonicMs() + pauseMs >= timeoutAtMs
-    )
-  }
-
-  #fail(call: Call, error: RaftbaseError): void {
-    if (!call.hasEnded) this.#host.failed(call, this.#sender.finalError(call, error))
-  }
-}
-
-function markInDoubt(calls: readonly Batched[]): void {
-  for (const call of calls) call.isInDoubt = call.method.isRead !== true
-}
-
-function wireCallOf({ method, bytes, isLogged, hasEnded }: Batched): wire.BatchCall {
-  // A retry must not apply a write that has ended, and the others must keep their positions.
-  if (isLogged && hasEnded) return { kind: wire.BatchCallKind.TXN, request: EMPTY_BYTES }
-  if (!isLogged || method.isRead !== true) return { kind: method.batchKind!, request: bytes }
-  const request = { type: 'requestRange', value: decodeRangeRequest(bytes) } as const
-  return {
-    kind: wire.BatchCallKind.TXN,
-    request: TXN.encode(newTxnRequest({ success: [{ request }] })),
-  }
-}
-
-function responseOf({ method, isLogged }: Batched, bytes: Uint8Array): unknown {
-  if (!isLogged || method.isRead !== true) return method.decode(bytes)
-  const { header, responses } = TXN.decode(bytes)
-  return { ...responses[0]!.response!.value, header }
 }
 
 function callErrorOf({ code, message, hint, details }: wire.CallStatus): RaftbaseError {

@@ -146,8 +146,14 @@ export class Http2Channel implements Channel {
       return { flow: () => undefined, cancel: () => undefined }
     }
     const connection = this.#connected()
-    const { opened, isResumable: isRepeatable } = listener
-    const call = connection.begin(path, request, { token, opened, isRepeatable, isStream: true })
+    const { opened, isLocal, isResumable: isRepeatable } = listener
+    const call = connection.begin(path, request, {
+      token,
+      opened,
+      isLocal,
+      isRepeatable,
+      isStream: true,
+    })
     call.listen({
       message: (bytes) => listener.message(bytes),
       ended: (ending) => {

@@ -5,10 +5,13 @@
 // calls put, get, get, put of one key make three groups. A call is free once its groups are all first.
 
 import { Buffer } from 'node:buffer'
+import { invariant } from '../../../lib/assert.ts'
 import { asBuffer } from '../../../lib/bytes.ts'
 
-/** Each call is compared with every prefix in use. Further prefixes count as covering all keys. */
-const PREFIXES_MAX = 64
+/** A call is looked up once for each length of prefix in use, so longer prefixes are cut off. */
+const PREFIX_BYTES_MAX = 256
+/** A new prefix searches all open calls, until this many prefixes of its length make an index pay. */
+const SEARCHES_MAX = 16
 
 /** One key, or with `rangeEnd` all keys that have `key` as their prefix. */
 export interface KeyRange {
@@ -36,7 +39,7 @@ interface Queue<Call> {
 
 interface Group<Call> {
   readonly queue: Queue<Call>
-  /** The queue of a prefix also holds the calls that conflict with it, as 'overlap'. */
+  /** The queue of a prefix also holds the conflicting calls below it, as 'overlap'. */
   readonly kind: 'read' | 'write' | 'overlap'
   /** This includes removed calls. */
   readonly places: Place<Call>[]
@@ -45,10 +48,22 @@ interface Group<Call> {
   next: Group<Call> | undefined
 }
 
+/** The prefixes in use that have one length. */
+interface Level<Call> {
+  readonly length: number
+  /** Reads and writes have separate queues, because they conflict with different calls. */
+  readonly reads: Map<string, Queue<Call>>
+  readonly writes: Map<string, Queue<Call>>
+  searchCount: number
+  /** The open calls, by the first `length` bytes of their keys. */
+  index: Map<string, Set<Place<Call>>> | undefined
+}
+
 export interface Place<Call> {
   /** This is undefined once the call has been removed. */
   call: Call | undefined
   readonly spans: readonly Span[]
+  readonly hasPrefix: boolean
   groups: Group<Call>[]
   /** The number of its groups that are not first in their queue. */
   blockedCount: number
@@ -60,7 +75,7 @@ export class KeyOrder<Call> {
   readonly #onFree: (call: Call) => void
   readonly #open: Place<Call>[] = []
   #keys = new Map<string, Queue<Call>>()
-  readonly #prefixes: Queue<Call>[] = []
+  readonly #levels: Level<Call>[] = []
 
   /** `onFree` gets each call that ceases to be blocked. It must not add or remove calls. */
   constructor(onFree: (call: Call) => void) {
@@ -70,13 +85,14 @@ export class KeyOrder<Call> {
   add(call: Call, { reads = [], writes = [] }: KeyUse): Place<Call> {
     // Writes come first, because a call that uses a key twice joins its queue only once.
     const ranges = writes.length === 0 ? reads : reads.length === 0 ? writes : writes.concat(reads)
-    const spans = ranges.map((range, i) => this.#spanOf(range, i < writes.length))
-    const place = { call, spans, groups: [], blockedCount: 0, index: this.#open.length }
+    const spans = ranges.map((range, i) => spanOf(range, i < writes.length))
+    const hasPrefix = spans.some(isPrefixSpan)
+    const place = { call, spans, hasPrefix, groups: [], blockedCount: 0, index: this.#open.length }
     for (const span of spans) {
       const queue = span.isPrefix ? this.#prefixQueue(span) : this.#keyQueue(span)
       join(place, queue, span.isWrite ? 'write' : 'read')
     }
-    for (const queue of this.#prefixes) joinIfOverlapping(place, queue)
+    for (const level of this.#levels) joinPrefixes(place, level)
     this.#open.push(place)
     return place
   }
@@ -86,12 +102,13 @@ export class KeyOrder<Call> {
     place.call = undefined
     const moved = this.#open.pop()!
     if (moved !== place) this.#open[(moved.index = place.index)] = moved
+    for (const level of this.#levels) removeFromIndex(place, level)
     for (const group of place.groups) {
       const { queue, kind } = group
       if (--group.openCount === 0) this.#unlink(group)
       else if (group.places.length > 2 * group.openCount) dropRemoved(group.places)
       if (kind === 'overlap' || --queue.ownerCount > 0) continue
-      if (queue.span.isPrefix) this.#prefixes.splice(this.#prefixes.indexOf(queue), 1)
+      if (queue.span.isPrefix) this.#forgetPrefix(queue.span)
       else if (this.#keys.size > 1) this.#keys.delete(queue.span.name)
       // A map that lived long would keep its entries from the garbage collector (serial-table.ts).
       else this.#keys = new Map()
@@ -118,13 +135,6 @@ export class KeyOrder<Call> {
     }
   }
 
-  #spanOf({ key, rangeEnd }: KeyRange, isWrite: boolean): Span {
-    const isPrefix = rangeEnd !== undefined && rangeEnd.length > 0
-    const isWidened = isPrefix && this.#prefixes.length >= PREFIXES_MAX
-    const bytes = key instanceof Buffer ? key : asBuffer(key)
-    return { name: isWidened ? '' : bytes.toString('latin1'), isPrefix, isWrite }
-  }
-
   #keyQueue(span: Span): Queue<Call> {
     const known = this.#keys.get(span.name)
     if (known !== undefined) return known
@@ -133,16 +143,37 @@ export class KeyOrder<Call> {
     return queue
   }
 
-  /** Reads and writes of a prefix have separate queues, because they conflict with different calls. */
   #prefixQueue(span: Span): Queue<Call> {
-    const known = this.#prefixes.find(
-      ({ span: { name, isWrite } }) => name === span.name && isWrite === span.isWrite,
-    )
+    const level = this.#levelOf(span.name.length)
+    const queues = span.isWrite ? level.writes : level.reads
+    const known = queues.get(span.name)
     if (known !== undefined) return known
+    if (++level.searchCount === SEARCHES_MAX) {
+      level.index = new Map()
+      for (const place of this.#open) addToIndex(place, level)
+    }
     const queue: Queue<Call> = { span, last: undefined, ownerCount: 0 }
-    for (const place of this.#open) joinIfOverlapping(place, queue)
-    this.#prefixes.push(queue)
+    const conflicts = ({ name, isWrite }: Span) =>
+      (isWrite || span.isWrite) && name.startsWith(span.name)
+    const earlier = level.index === undefined ? this.#open : (level.index.get(span.name) ?? [])
+    for (const place of earlier) if (place.spans.some(conflicts)) join(place, queue, 'overlap')
+    queues.set(span.name, queue)
     return queue
+  }
+
+  #levelOf(length: number): Level<Call> {
+    const known = this.#levels.find((level) => level.length === length)
+    if (known !== undefined) return known
+    const level = { length, reads: new Map(), writes: new Map(), searchCount: 0, index: undefined }
+    this.#levels.push(level)
+    return level
+  }
+
+  #forgetPrefix({ name, isWrite }: Span): void {
+    const level = this.#levelOf(name.length)
+    const { reads, writes } = level
+    invariant((isWrite ? writes : reads).delete(name), 'a prefix in use has no queue')
+    if (reads.size + writes.size === 0) this.#levels.splice(this.#levels.indexOf(level), 1)
   }
 
   #unlink({ queue, previous, next }: Group<Call>): void {
@@ -160,6 +191,12 @@ export class KeyOrder<Call> {
 /** Returns true if a later call waits for this one. */
 export function isAwaited<Call>({ groups }: Place<Call>): boolean {
   return groups.some((group) => group.next !== undefined)
+}
+
+/** Returns the last write before this read of one key, unless the delete of a prefix is involved. */
+export function soleWriteBefore<Call>({ groups }: Place<Call>): Call | undefined {
+  const before = groups.length === 1 ? groups[0]!.previous : undefined
+  return before?.kind === 'write' ? before.places[0]!.call : undefined
 }
 
 function join<Call>(place: Place<Call>, queue: Queue<Call>, kind: Group<Call>['kind']): void {
@@ -180,12 +217,42 @@ function join<Call>(place: Place<Call>, queue: Queue<Call>, kind: Group<Call>['k
   if (kind !== 'overlap') queue.ownerCount++
 }
 
-function joinIfOverlapping<Call>(place: Place<Call>, queue: Queue<Call>): void {
-  const prefix = queue.span
-  for (const { name, isPrefix, isWrite } of place.spans) {
-    const overlaps = name.startsWith(prefix.name) || (isPrefix && prefix.name.startsWith(name))
-    if (overlaps && (isWrite || prefix.isWrite)) return join(place, queue, 'overlap')
+function joinPrefixes<Call>(place: Place<Call>, level: Level<Call>): void {
+  for (const { name, isWrite } of place.spans) {
+    const prefix = name.slice(0, level.length)
+    const written = level.writes.get(prefix)
+    const read = isWrite ? level.reads.get(prefix) : undefined
+    if (written !== undefined) join(place, written, 'overlap')
+    if (read !== undefined) join(place, read, 'overlap')
   }
+  addToIndex(place, level)
+}
+
+function addToIndex<Call>(place: Place<Call>, { index, length }: Level<Call>): void {
+  if (index === undefined) return
+  for (const { name } of place.spans) {
+    const prefix = name.slice(0, length)
+    if (prefix.length === length) index.set(prefix, (index.get(prefix) ?? new Set()).add(place))
+  }
+}
+
+function removeFromIndex<Call>(place: Place<Call>, { index, length }: Level<Call>): void {
+  if (index === undefined) return
+  for (const { name } of place.spans) {
+    const prefix = name.slice(0, length)
+    const places = index.get(prefix)
+    if (places?.delete(place) === true && places.size === 0) index.delete(prefix)
+  }
+}
+
+function spanOf({ key, rangeEnd }: KeyRange, isWrite: boolean): Span {
+  const isPrefix = rangeEnd !== undefined && rangeEnd.length > 0
+  const name = (key instanceof Buffer ? key : asBuffer(key)).toString('latin1')
+  return { name: isPrefix ? name.slice(0, PREFIX_BYTES_MAX) : name, isPrefix, isWrite }
+}
+
+function isPrefixSpan({ isPrefix }: Span): boolean {
+  return isPrefix
 }
 
 /** The group of a key that is read all the time never ends, and must not grow. */

@@ -84,9 +84,9 @@ class LoginChannel implements Channel {
     const { clock } = this.#dependencies
     const begunMs = clock.monotonicMs()
     const token = this.#token ?? (await this.#waitForLogin(options))
-    if (typeof token !== 'string') return token
+    if (typeof token !== 'string') return { ...token, isDirect: true }
     const { timeoutMs, signal } = options
-    if (signal?.aborted === true) return { status: LOGIN_LATE }
+    if (signal?.aborted === true) return { status: LOGIN_LATE, isDirect: true }
     const waitedMs = clock.monotonicMs() - begunMs
     const leftMs = timeoutMs === undefined ? undefined : Math.max(1, timeoutMs - waitedMs)
     const reply = await this.#channel.call(path, request, { ...options, timeoutMs: leftMs, token })
@@ -102,6 +102,7 @@ class LoginChannel implements Channel {
       const wrapped: Listener = {
         opened: listener.opened,
         isResumable: listener.isResumable,
+        isLocal: listener.isLocal,
         message: (bytes) => listener.message(bytes),
         ended: (ending) => {
           listener.ended(this.#maybeForget(token, ending.message) ? TOKEN_REFUSED : ending)

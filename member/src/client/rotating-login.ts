@@ -60,7 +60,7 @@ export class RotatingLogin implements Channel {
 
   async call(path: string, request: Uint8Array, options: SendOptions): Promise<Reply> {
     const session = this.#session
-    if (this.#isRefused(session)) return { status: REFUSED }
+    if (this.#isRefused(session)) return { status: REFUSED, isDirect: true }
     const reply = await session.channel.call(path, request, options)
     return this.#noteRefusal(session, reply.status) ? { status: REFUSED } : reply
   }
@@ -80,6 +80,7 @@ export class RotatingLogin implements Channel {
       : session.channel.listen(path, request, {
           opened: listener.opened,
           isResumable: listener.isResumable,
+          isLocal: listener.isLocal,
           message: (bytes) => {
             if (this.#streams.has(interrupt)) listener.message(bytes)
           },

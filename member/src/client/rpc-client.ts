@@ -14,6 +14,7 @@ import { Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
 import type { Method } from './methods.ts'
 import { ReadLimiter } from './read-limiter.ts'
 import type { TimeObserver } from './time-observer.ts'
+import { UnfinishedWrites } from './unfinished-writes.ts'
 import { WatchCalls } from './watch-calls.ts'
 import { type WatchRetries, watchRetries } from './watch-retries.ts'
 import { WriteGate, type WriteHold } from './write-gate.ts'
@@ -66,6 +67,7 @@ export class RpcClient {
       ) => Promise<void> | undefined)
     | undefined
   readonly queue: CallQueue
+  readonly unfinished: UnfinishedWrites
   readonly abortListeners = new AbortListeners()
   readonly watchCalls: WatchCalls
   readonly watchReads = new ReadLimiter()
@@ -82,11 +84,14 @@ export class RpcClient {
     this.watchRetries = watchRetries(channel, dependencies.timers)
     this.#gate = new WriteGate(dependencies.timers)
     this.#sender = new Sender(channel, dependencies)
+    this.unfinished = new UnfinishedWrites(dependencies.timers)
     this.queue = new CallQueue({
       ...dependencies,
       sender: this.#sender,
       gate: this.#gate,
       aborts: this.abortListeners,
+      unfinished: this.unfinished,
+      warn: (key, message) => this.warn(key, message),
     })
   }
 
@@ -114,6 +119,10 @@ export class RpcClient {
     return this.#channel.isLeaderless === true
   }
 
+  get connectionId(): number | undefined {
+    return this.#channel.connectionId
+  }
+
   get failure(): Error | undefined {
     return this.#channel.failure
   }
@@ -129,7 +138,7 @@ export class RpcClient {
     if (method.isRead !== true && !this.#gate.isOpen) {
       await this.#gate.pass(timerMsOf(timeoutMs) ?? Infinity, signal)
     }
-    const call = { method, bytes, timeoutAtMs, signal, isLocal, isInDoubt: false }
+    const call = { method, bytes, timeoutAtMs, signal, isLocal }
     return await this.#sender.send(call)
   }
 
@@ -155,6 +164,19 @@ export class RpcClient {
   /** Resolves after `delayMs`, or as soon as `signal` aborts. */
   pause(delayMs: number, signal?: AbortSignal): Promise<void> {
     return this.#sender.pause(delayMs, signal)
+  }
+
+  /**
+   * Waits for the writes that have begun, and reports those that it gives up. Returns undefined if
+   * there are none, so that an idle client can close synchronously.
+   */
+  finishWrites(): Promise<void> | undefined {
+    this.isClosing = true
+    return this.unfinished.finish()?.then((count) => {
+      if (count === 0) return
+      const message = `close() gave up on writes that did not complete in time (at most ${count}). They may not have been applied. Await a write to learn its outcome.`
+      this.warn('unfinished writes', message)
+    })
   }
 
   /** Every call after this one fails. */

@@ -1,21 +1,22 @@
 // Sends requests and retries them, so that an election or a failed member causes a delay and not an
 // error. A request that may have been applied is retried only if it is idempotent.
 
+import { backoffMs } from '../../../lib/backoff.ts'
 import { type Clock, pause, type Timers } from '../../../lib/clock.ts'
 import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { CODES } from '../net/grpc/status.ts'
 import type { Channel } from './channel.ts'
-import { becauseLeaderless, errorOf, isRetryable, mayHaveHappened } from './failures.ts'
+import { becauseLeaderless, errorOf } from './failures.ts'
 import type { Method } from './methods.ts'
+import { type CallVerdict, decideRetry, leavesDoubt } from './retries.ts'
 
 /** The default timeout of a request. */
 export const TIMEOUT_MS = 10_000
 /** A longer timeout would overflow timers. The member limits each attempt itself. */
 const ATTEMPT_MS_MAX = 24 * 60 * 60 * 1000
-export const PAUSE_MS_MIN = 20
-export const PAUSE_MS_MAX = 500
+const BACKOFF = { baseMs: 20, maxMs: 500 }
 
 /** An encoded call. */
 export interface Outgoing<Response = unknown> {
@@ -25,8 +26,6 @@ export interface Outgoing<Response = unknown> {
   readonly timeoutAtMs: number
   readonly signal: AbortSignal | undefined
   readonly isLocal?: boolean | undefined
-  /** True if an attempt may have applied the write. */
-  isInDoubt: boolean
 }
 
 export class Sender {
@@ -48,7 +47,8 @@ export class Sender {
   /** Sends the call as a request of its own. */
   async send<Response>(call: Outgoing<Response>, isLastOfTurn = false): Promise<Response> {
     const { method, bytes, timeoutAtMs, signal, isLocal } = call
-    for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    let isInDoubt = false
+    for (let failures = 1; ; failures++) {
       signal?.throwIfAborted()
       const timeoutMs = timerMsOf(timeoutAtMs - this.clock.monotonicMs())
       const options = { timeoutMs, signal, isLocal, isRepeatable: method.isRead, isLastOfTurn }
@@ -56,20 +56,32 @@ export class Sender {
       if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
       signal?.throwIfAborted()
       const error = errorOf(reply)
-      const isLastAttempt =
-        method.isSentOnce === true || this.clock.monotonicMs() + pauseMs >= timeoutAtMs
-      call.isInDoubt ||=
-        method.isRead !== true && (reply.isUnanswered === true || mayHaveHappened(error))
-      if (isLastAttempt || this.channel.isClosed || !isRetryable(error, method.isIdempotent)) {
-        throw this.finalError(call, error)
-      }
+      const pauseMs = this.backoffMs(failures)
+      // Even if this attempt was certainly not applied, an earlier one may have been.
+      isInDoubt ||= leavesDoubt(reply, error)
+      const verdict = decideRetry(error, {
+        isRead: method.isRead === true,
+        isRepeatable: method.isIdempotent,
+        isInDoubt,
+        isLast: method.isSentOnce === true || this.isLastAttempt(call, pauseMs),
+        isBatched: false,
+      })
+      if (verdict !== 'retry') throw this.finalError(verdict, error)
       await this.pause(pauseMs, signal)
     }
   }
 
-  /** Even if the last attempt was certainly not applied, an earlier one may have been. */
-  finalError({ isInDoubt }: Outgoing, last: RaftbaseError): RaftbaseError {
-    return isInDoubt ? withCode('OUTCOME_UNKNOWN', last) : this.#notAppliedError(last)
+  backoffMs(failures: number): number {
+    return backoffMs(failures, { ...BACKOFF, prng: this.prng })
+  }
+
+  /** Returns true if the call cannot be sent again after this pause. */
+  isLastAttempt({ timeoutAtMs }: Outgoing, pauseMs: number): boolean {
+    return this.channel.isClosed || this.clock.monotonicMs() + pauseMs >= timeoutAtMs
+  }
+
+  finalError(verdict: CallVerdict, last: RaftbaseError): RaftbaseError {
+    return verdict === 'unknown' ? withCode('OUTCOME_UNKNOWN', last) : this.#notAppliedError(last)
   }
 
   timeoutError(message: string, code: 'TIMEOUT' | 'OUTCOME_UNKNOWN' = 'TIMEOUT'): RaftbaseError {
@@ -100,7 +112,8 @@ export function timerMsOf(leftMs: number): number | undefined {
 
 /** Keeps the message and the reason of `cause`. */
 function withCode(code: 'OUTCOME_UNKNOWN' | 'TIMEOUT', cause: RaftbaseError): RaftbaseError {
-  const details = defined({ reason: cause.details['reason'] })
+  const reason = cause.details['reason'] ?? (cause.code === 'NO_LEADER' ? 'noLeader' : undefined)
+  const details = defined({ reason })
   return new RaftbaseError(code, cause.message, { cause, details })
 }
 

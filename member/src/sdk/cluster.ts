@@ -95,7 +95,17 @@ export class Cluster {
 
   /** @internal True from the call of `close` on. */
   get isClosing(): boolean {
-    return this.locks.closed.aborted
+    return this.#rpc.isClosing
+  }
+
+  /** @internal Makes `close` wait for an operation that has writes left to make. */
+  finishBeforeClose<T>(operation: Promise<T>): Promise<T> {
+    return this.#rpc.unfinished.track(operation)
+  }
+
+  /** @internal Runs `close` after the earlier writes, and synchronously if there are none. */
+  protected afterWrites(close: () => Promise<void>): Promise<void> {
+    return this.#rpc.finishWrites()?.then(close) ?? close()
   }
 
   /**
@@ -142,7 +152,7 @@ export class Cluster {
     return runCall(this.#rpc, { name: 'publish', target: topic, options }, async () => {
       checkArgument('publish', 'topic', topic, TOPIC)
       checkOptions('publish', options, CALL_VALIDATORS)
-      return this.#publisher.publish(topic, message, options)
+      return this.finishBeforeClose(this.#publisher.publish(topic, message, options))
     })
   }
 

@@ -54,11 +54,16 @@ export class ConnectedCluster extends Cluster {
   }
 
   /**
-   * Releases this client's locks and leaderships, then closes its connection. Never rejects.
+   * Completes the earlier writes, releases this client's locks and leaderships, and then closes its
+   * connection. Never rejects.
    * @example
    * await cluster.close()
    */
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    return this.afterWrites(() => this.#close())
+  }
+
+  async #close(): Promise<void> {
     const released = Promise.all([this.locks.close(), this.registration.close()])
     // A client that holds nothing is closed before this call returns.
     if (this.locks.hasLeases || this.registration.hasLease) await released

@@ -65,8 +65,7 @@ export class ExpiringKeys {
       const { ttlSeconds = 0, disposable } = lifetimes.get(put) ?? {}
       return { ttlMs: 1000 * ttlSeconds, deadlineMs: 0, disposable: disposableNumber(disposable) }
     })
-    const timeout = new CallTimeout(this.#rpc, options)
-    const fallback = () => this.#commitWithLeases(txn, lifetimes, timeout)
+    const fallback = (rest: CallOptions) => this.#commitWithLeases(txn, lifetimes, rest)
     const request = { txn, expiries }
     return queue.call({ method: EXPIRING_TXN, request, reads, writes, fallback }, options)
   }
@@ -86,15 +85,15 @@ export class ExpiringKeys {
       deadlineMs: 0,
       disposable: disposableNumber(lifetime.disposable),
     }
-    const timeout = new CallTimeout(this.#rpc, options)
-    const fallback = () => {
+    const fallback = (rest: CallOptions) => {
       const txn = newTxnRequest({ success: [{ request: { type: 'requestPut', value: put } }] })
-      return this.#commitWithLeases(txn, new Map([[put, lifetime]]), timeout)
+      return this.#commitWithLeases(txn, new Map([[put, lifetime]]), rest)
     }
     return this.#rpc.queue.call({ method: EXPIRING_PUT, request, writes: [put], fallback }, options)
   }
 
-  async #commitWithLeases(txn: TxnRequest, lifetimes: Lifetimes, timeout: CallTimeout) {
+  async #commitWithLeases(txn: TxnRequest, lifetimes: Lifetimes, options: CallOptions) {
+    const timeout = new CallTimeout(this.#rpc, options)
     for (const [{ key, value }, { disposable }] of lifetimes) {
       if (disposable !== undefined) await this.#guard.admit(key.length + value.length, timeout)
     }
@@ -108,7 +107,8 @@ export class ExpiringKeys {
   ): Promise<Expiry | undefined> {
     const request = { key, ttlMs: 1000 * ttlSeconds, fence: this.#fence }
     const timeout = new CallTimeout(this.#rpc, options)
-    const fallback = () => this.#fallback.touch(key, ttlSeconds, timeout)
+    const fallback = (rest: CallOptions) =>
+      this.#fallback.touch(key, ttlSeconds, new CallTimeout(this.#rpc, rest))
     const call = { method: TOUCH, request, reads: this.#reads, writes: [request], fallback }
     const done = await this.#rpc.queue.call(call, options)
     if (done === undefined) return undefined
@@ -122,9 +122,10 @@ export class ExpiringKeys {
     const disposable = disposableNumber(increment.disposable)
     const request = { key, by, ttlMs: 1000 * ttlSeconds, fence: this.#fence, disposable }
     const timeout = new CallTimeout(this.#rpc, options)
-    const fallback = async (): Promise<Incremented> => {
-      if (disposable !== 0) await this.#guard.admit(key.length, timeout)
-      return this.#fallback.increment(increment, timeout)
+    const fallback = async (rest: CallOptions): Promise<Incremented> => {
+      const left = new CallTimeout(this.#rpc, rest)
+      if (disposable !== 0) await this.#guard.admit(key.length, left)
+      return this.#fallback.increment(increment, left)
     }
     const call = { method: INCREMENT, request, reads: this.#reads, writes: [request], fallback }
     let done = await this.#rpc.queue.call(call, options)
@@ -142,7 +143,8 @@ export class ExpiringKeys {
   async expiry(key: Uint8Array, options: CallOptions): Promise<Expiry | undefined> {
     const request = newDeadlinesRequest({ key })
     const timeout = new CallTimeout(this.#rpc, options)
-    const fallback = () => this.#fallback.expiry(key, timeout)
+    const fallback = (rest: CallOptions) =>
+      this.#fallback.expiry(key, new CallTimeout(this.#rpc, rest))
     const call = { method: DEADLINES, request, reads: [request], fallback }
     const found = await this.#rpc.queue.call(call, options)
     if (found === undefined || !('timeMs' in found)) return found

@@ -405,7 +405,7 @@ export class Keys {
     options: CallOptions = {},
   ): Promise<T> {
     return this.#run(this.#rpc, { name: 'kv.transaction', options }, () =>
-      this.#transaction(work, options),
+      this.#rpc.unfinished.track(this.#transaction(work, options)),
     )
   }
 

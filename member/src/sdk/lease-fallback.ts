@@ -70,10 +70,11 @@ export class LeaseFallback {
 
   /** Only a failed comparison is retried, which proves that the increment was not applied. */
   async increment(increment: Increment, timeout: CallTimeout): Promise<Incremented> {
-    for (let limitMs = 4; ; limitMs = Math.min(2 * limitMs, PAUSE_MS_MAX)) {
+    const backoff = this.#rpc.backoff({ baseMs: 4, maxMs: PAUSE_MS_MAX })
+    for (;;) {
       const incremented = await this.#maybeIncrement(increment, timeout)
       if (incremented !== undefined) return incremented
-      const pauseMs = Number(this.#random() % BigInt(limitMs))
+      const pauseMs = backoff.nextMs()
       if (pauseMs >= timeout.leftMs) {
         const message =
           'other writes of the key conflicted with the increment until its timeout: finalize the cluster at feature level 3, where increments never conflict'

@@ -164,11 +164,12 @@ export class Lease {
     this.#isRenewing = this.#isExpired
     while (!signal.aborted) {
       await longPause(this.#rpc, this.#ttlMs / RENEWALS - this.#ageMs, signal)
-      for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
+      const backoff = this.#rpc.backoff({ baseMs: RETRY_MS_MIN, maxMs: RETRY_MS_MAX })
+      for (;;) {
         if (signal.aborted || this.checkLoss() !== undefined) return
         this.#isRenewing = true
         if (await this.#renew(id)) break
-        await longPause(this.#rpc, Math.min(retryMs, this.#ttlMs - this.#ageMs), signal)
+        await longPause(this.#rpc, Math.min(backoff.nextMs(), this.#ttlMs - this.#ageMs), signal)
       }
       this.#isRenewing = false
       this.#diskFailure = undefined

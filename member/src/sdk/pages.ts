@@ -32,6 +32,8 @@ export async function* readPages(
       page = await read(request)
     } catch (error) {
       const mayRetry = hasCode(error, 'REVISION_COMPACTED') && ++attempts < ATTEMPTS_MAX
+      // A first page that a write follows is read at a past revision too.
+      if (mayRetry && allowsChanges && revision === 0n) continue
       if (!mayRetry || unreadCount === undefined) throw error
       const later = allowsChanges ? 0n : await equalRevision(read, request, unreadCount)
       if (later === undefined) throw listChanged(error as RaftbaseError)

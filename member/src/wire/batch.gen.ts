@@ -23,6 +23,8 @@ export interface BatchRequest {
    */
   readonly oldestAwaited: number
   readonly calls: readonly BatchCall[]
+  /** These count toward the batch's bytes, and are not logged. Members before 0.6.0 ignore them. */
+  readonly placed: readonly PlacedRead[]
 }
 
 /** A BatchRequest with every field that `fields` does not name at its default. */
@@ -33,6 +35,7 @@ export function newBatchRequest(fields: Partial<BatchRequest> = {}): BatchReques
     sequence: fields.sequence ?? 0,
     oldestAwaited: fields.oldestAwaited ?? 0,
     calls: fields.calls ?? [],
+    placed: fields.placed ?? [],
   }
 }
 
@@ -59,6 +62,12 @@ export function writeBatchRequest(w: Writer, m: BatchRequest): void {
     writeBatchCall(w, item)
     w.end(mark)
   }
+  for (const item of m.placed) {
+    w.byte(50)
+    const mark = w.begin()
+    writePlacedRead(w, item)
+    w.end(mark)
+  }
 }
 
 export function readBatchRequest(r: Reader): BatchRequest {
@@ -67,6 +76,7 @@ export function readBatchRequest(r: Reader): BatchRequest {
   let sequence = 0
   let oldestAwaited = 0
   const calls: BatchCall[] = []
+  const placed: PlacedRead[] = []
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 9:
@@ -87,11 +97,17 @@ export function readBatchRequest(r: Reader): BatchRequest {
         r.leave(outerEnd)
         break
       }
+      case 50: {
+        const outerEnd = r.enter()
+        placed.push(readPlacedRead(r))
+        r.leave(outerEnd)
+        break
+      }
       default:
         r.skip(tag)
     }
   }
-  return { client, session, sequence, oldestAwaited, calls }
+  return { client, session, sequence, oldestAwaited, calls, placed }
 }
 
 export function encodeBatchRequest(m: BatchRequest): Uint8Array {
@@ -102,6 +118,121 @@ export function encodeBatchRequest(m: BatchRequest): Uint8Array {
 
 export function decodeBatchRequest(bytes: Uint8Array): BatchRequest {
   return readBatchRequest(new Reader(bytes))
+}
+
+/**
+ * A read at the revision of a write's result. It sees the writes up to that one, and none after it,
+ * except that a touch changes a deadline without a new revision.
+ */
+export interface PlacedRead {
+  /** The index of the write in `calls`. Positions ascend. */
+  readonly position: number
+  readonly read: BatchCall | undefined
+}
+
+/** A PlacedRead with every field that `fields` does not name at its default. */
+export function newPlacedRead(fields: Partial<PlacedRead> = {}): PlacedRead {
+  return {
+    position: fields.position ?? 0,
+    read: fields.read,
+  }
+}
+
+export function writePlacedRead(w: Writer, m: PlacedRead): void {
+  if (m.position !== 0) {
+    w.byte(8)
+    w.uint32(m.position)
+  }
+  if (m.read !== undefined) {
+    w.byte(18)
+    const mark = w.begin()
+    writeBatchCall(w, m.read)
+    w.end(mark)
+  }
+}
+
+export function readPlacedRead(r: Reader): PlacedRead {
+  let position = 0
+  let read: BatchCall | undefined
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        position = r.uint32()
+        break
+      case 18: {
+        const outerEnd = r.enter()
+        read = readBatchCall(r)
+        r.leave(outerEnd)
+        break
+      }
+      default:
+        r.skip(tag)
+    }
+  }
+  return { position, read }
+}
+
+export function encodePlacedRead(m: PlacedRead): Uint8Array {
+  const w = new Writer()
+  writePlacedRead(w, m)
+  return w.finish()
+}
+
+export function decodePlacedRead(bytes: Uint8Array): PlacedRead {
+  return readPlacedRead(new Reader(bytes))
+}
+
+export interface PlacedResult {
+  readonly position: number
+  /** The `count` of a range is 0 if it has more keys than its limit, and counting them is costly. */
+  readonly response: Uint8Array
+}
+
+/** A PlacedResult with every field that `fields` does not name at its default. */
+export function newPlacedResult(fields: Partial<PlacedResult> = {}): PlacedResult {
+  return {
+    position: fields.position ?? 0,
+    response: fields.response ?? EMPTY_BYTES,
+  }
+}
+
+export function writePlacedResult(w: Writer, m: PlacedResult): void {
+  if (m.position !== 0) {
+    w.byte(8)
+    w.uint32(m.position)
+  }
+  if (m.response.length > 0) {
+    w.byte(18)
+    w.bytes(m.response)
+  }
+}
+
+export function readPlacedResult(r: Reader): PlacedResult {
+  let position = 0
+  let response: Uint8Array = EMPTY_BYTES
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        position = r.uint32()
+        break
+      case 18:
+        response = r.bytes()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { position, response }
+}
+
+export function encodePlacedResult(m: PlacedResult): Uint8Array {
+  const w = new Writer()
+  writePlacedResult(w, m)
+  return w.finish()
+}
+
+export function decodePlacedResult(bytes: Uint8Array): PlacedResult {
+  return readPlacedResult(new Reader(bytes))
 }
 
 export interface BatchCall {
@@ -269,6 +400,8 @@ export interface BatchResponse {
    * session. Otherwise their outcome is unknown.
    */
   readonly idleMs: number
+  /** The client sends a placed read without a result to its own method, with the write's revision. */
+  readonly placed: readonly PlacedResult[]
 }
 
 /** A BatchResponse with every field that `fields` does not name at its default. */
@@ -279,6 +412,7 @@ export function newBatchResponse(fields: Partial<BatchResponse> = {}): BatchResp
     session: fields.session ?? 0,
     isForgotten: fields.isForgotten ?? false,
     idleMs: fields.idleMs ?? 0,
+    placed: fields.placed ?? [],
   }
 }
 
@@ -307,6 +441,12 @@ export function writeBatchResponse(w: Writer, m: BatchResponse): void {
     w.byte(40)
     w.safeUint(m.idleMs)
   }
+  for (const item of m.placed) {
+    w.byte(50)
+    const mark = w.begin()
+    writePlacedResult(w, item)
+    w.end(mark)
+  }
 }
 
 export function readBatchResponse(r: Reader): BatchResponse {
@@ -315,6 +455,7 @@ export function readBatchResponse(r: Reader): BatchResponse {
   let session = 0
   let isForgotten = false
   let idleMs = 0
+  const placed: PlacedResult[] = []
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 10: {
@@ -338,11 +479,17 @@ export function readBatchResponse(r: Reader): BatchResponse {
       case 40:
         idleMs = r.safeUint()
         break
+      case 50: {
+        const outerEnd = r.enter()
+        placed.push(readPlacedResult(r))
+        r.leave(outerEnd)
+        break
+      }
       default:
         r.skip(tag)
     }
   }
-  return { header, results, session, isForgotten, idleMs }
+  return { header, results, session, isForgotten, idleMs, placed }
 }
 
 export function encodeBatchResponse(m: BatchResponse): Uint8Array {

@@ -10,20 +10,24 @@ const patchOf = (name: string) => (from: string, to: string) => ({
 })
 const order = patchOf('client/key-order')
 const queue = patchOf('client/call-queue')
+const batch = patchOf('client/batch')
 const session = patchOf('client/client-session')
 
 export const MUTANTS: Readonly<Record<string, Patch>> = {
   'writes of a key run concurrently': order(" && kind !== 'write'", ''),
-  'a prefix ignores earlier calls': order('const place of this.#open', 'const place of []'),
-  'a call ignores earlier prefixes': order('const queue of this.#prefixes', 'const queue of []'),
+  'a prefix ignores earlier calls': order('const place of earlier', 'const place of []'),
+  'a call ignores earlier prefixes': order('this.#levels) joinPrefixes', '[]) joinPrefixes'),
   'a write follows only one of its reads': order('count(group) < group.openCount', 'false'),
-  'a read runs after a later write': queue('i < lastFollower', 'false'),
-  'a waiting call has no timeout': queue('untimed) this.#limitWait', '[]) this.#limitWait'),
-  'a retry applies a call that has ended': session('isLogged && hasEnded', 'false'),
+  'a read runs after a later write': batch('i < lastFollower', 'false'),
+  'a waiting call has no timeout': queue(
+    'untimed) this.#timeouts.limit',
+    '[]) this.#timeouts.limit',
+  ),
+  'a retry applies a call that has ended': batch(' || !isOpen(call)', ''),
   'an awaited result is given up': session('this.#awaited[0] ?? 0', 'sequence'),
-  'a batch leaves the window': session('oldest + BATCH_WINDOW', 'Infinity'),
+  'a batch leaves the window': session('+ BATCH_WINDOW', '+ Infinity'),
   'a forgotten batch is always sent again': session('ageMs < idleMs / 2', 'true'),
-  'a refused write overtakes its follower': session('i >= lastFollower &&', ''),
+  'a refused write overtakes its follower': session('i < lastFollower', 'false'),
   'a transaction misses earlier writes': patchOf('sdk/keys')('this.#rpc.queue.hasWrites', 'false'),
   'a lock ends before its writes': patchOf('sdk/held-lock')('writes: [{ key }]', 'writes: []'),
 }

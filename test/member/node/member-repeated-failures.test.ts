@@ -231,7 +231,12 @@ test('overlapping rounds each release their reads at their own index, in whateve
   const done: number[] = []
   const rounds = [5, 9, 7].map((index) => {
     reads.enter(
-      { deadlineMs: 0, settled: false, confirmed: () => done.push(index), failed: () => undefined },
+      {
+        timeoutAtMs: 0,
+        settled: false,
+        confirmed: () => done.push(index),
+        failed: () => undefined,
+      },
       1000,
     )
     return { index, context: reads.startRound()! }
@@ -392,7 +397,7 @@ describe('the leases of a leader', () => {
         lease: idOf(1),
         renews: true,
         number: 0,
-        deadlineMs: 0,
+        timeoutAtMs: 0,
         sentAtMs: undefined,
         responded: () => heard.push(origin),
         failed: () => undefined,

@@ -21,7 +21,7 @@ const CALL = { timeoutMs: 60_000 }
 function askEverything(host: Host, peer: Host): readonly Watched[] {
   const member = host.member!
   const question = new Promise((resolve, reject) => {
-    const asked = { lease: LEASE, renews: true, number: 0, deadlineMs: 0, sentAtMs: undefined }
+    const asked = { lease: LEASE, renews: true, number: 0, timeoutAtMs: 0, sentAtMs: undefined }
     const waiting: WaitingLease = { ...asked, responded: resolve, failed: reject }
     member.leases.enter(waiting, CALL.timeoutMs)
   })

@@ -39,7 +39,7 @@ test('the reads and writes of one key are one request, and each has its own resu
   expect([refused.error, methods]).toEqual(['INVALID_ARGUMENT', ['Batch']])
 })
 
-test('a read of a deadline joins the batch, unless a write follows it', async () => {
+test('a read of a deadline does not see the touch that follows it', async () => {
   const { kv, methods } = await start()
   const touch = (ttlSeconds: number) => kv.touch('text', { ttlSeconds })
   const [first, read] = await Promise.all([touch(10), kv.expiry('text'), kv.get('text')])
@@ -51,7 +51,7 @@ test('a read of a deadline joins the batch, unless a write follows it', async ()
     touch(30),
   ])
   expect([before, between]).toEqual([first, second])
-  expect(methods).toEqual(['Deadlines', 'Batch', 'Deadlines', 'Batch'])
+  expect(methods).toEqual(['Deadlines', 'Batch'])
 })
 
 test('a read that a write follows does not show a key long past its deadline', async () => {
@@ -121,7 +121,12 @@ test.each(Object.keys(FAULTS))('writes are applied once if %s', async (fault) =>
 })
 
 test.each([
-  { fault: async () => ({ status: NO_LEADER }), error: 'NO_LEADER', value: 1 },
+  {
+    fault: async () => ({ status: NO_LEADER, isDirect: true as const }),
+    error: 'NO_LEADER',
+    value: 1,
+  },
+  { fault: FAULTS["a proxy's second copy is refused"]!, error: 'OUTCOME_UNKNOWN', value: 2 },
   { fault: FAULTS['the response is lost']!, error: 'OUTCOME_UNKNOWN', value: 2 },
 ])('a retry leaves out a call that ended with $error', async ({ fault, error, value }) => {
   const { program, add } = await start()
@@ -188,3 +193,54 @@ test('a client works behind a proxy that bars batches', async () => {
   program.intercept = async (method, send) => (method === 'Batch' ? barred : send())
   expect(await program.cluster.kv.put('a', '')).toEqual({ revision: 2 })
 })
+
+const countOf = async (entries: AsyncIterable<unknown>) => (await Array.fromAsync(entries)).length
+
+test.each([10, 5000])(
+  'a list and a delete of %i keys keep their places among writes',
+  async (count) => {
+    const { program, kv, methods } = await start()
+    await Promise.all(Array.from({ length: count }, (_, i) => kv.put(`p/${i}`, '')))
+    const list = (options = {}) => countOf(kv.list({ prefix: 'p/', ...options }))
+    const put = (key: string) => kv.put(key, '').then(() => 'put')
+    const remove = () => kv.delete({ prefix: 'p/' }).then((deleted) => deleted.count)
+    methods.length = 0
+    expect([await Promise.all([list({ limit: 3 }), put('p/0')]), methods]).toEqual([
+      [3, 'put'],
+      ['Batch'],
+    ])
+    program.once('Batch', FAULTS['the response is lost']!)
+    const calls = [
+      list(),
+      put('p/x'),
+      list({ reverse: true }),
+      put('p/y'),
+      remove(),
+      put('p/z'),
+      list(),
+    ]
+    await program.pass(1000)
+    expect(await Promise.all(calls)).toEqual([count, 'put', count + 1, 'put', count + 2, 'put', 1])
+    // The large delete is deferred until it has an entry of its own.
+    expect(methods.filter((method) => method === 'Batch')).toHaveLength(count === 10 ? 2 : 5)
+  },
+)
+
+test.each([false, true])(
+  'writes are applied once if an older member refuses their batch (applied before: %s)',
+  async (isApplied) => {
+    const { program, kv, add } = await start()
+    program.once('Batch', async (send) => {
+      if (isApplied) await send()
+      return { status: status('invalidArgument', 'a write with a range must be the only write') }
+    })
+    const calls = [
+      add(),
+      kv.get('text'),
+      countOf(kv.list({ prefix: 't' })),
+      kv.delete({ prefix: 't' }),
+      add(),
+    ]
+    expect(await Promise.all(calls)).toMatchObject([1, { value: 'text' }, 1, { count: 1 }, 2])
+  },
+)

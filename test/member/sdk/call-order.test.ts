@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { KeyOrder } from '../../../member/src/client/key-order.ts'
 import { ApplyingMember } from '../etcd-api/applying-member.ts'
-import { outcomeOf, Program } from './program.ts'
+import { LOST, outcomeOf, Program } from './program.ts'
 
 /** Returns a program whose requests overtake each other. */
 function shuffled(level: number, seed = 1) {
@@ -32,9 +32,9 @@ describe.each([2, 3, 4])('at feature level %i', (level) => {
           () => kv.put(key, i, { ttlSeconds: 9 }).then(() => 'put'),
           () => kv.get(key).then(({ value }) => value),
           () => kv.increment(key, { by: i }).then(({ value }) => value),
-          () => kv.touch(key, { ttlSeconds: 9 }).then(Boolean),
+          () => kv.touch(key, { ttlSeconds: 9 + i }).then(Boolean),
           () => kv.delete(key).then(({ count }) => count),
-          () => kv.expiry(key).then(Boolean),
+          () => kv.expiry(key).then((expiry) => expiry?.remainingMs),
           () => kv.delete({ prefix }).then(({ count }) => count),
           () => Array.fromAsync(kv.list({ prefix }), ({ value }) => value),
         ]
@@ -103,12 +103,28 @@ describe.each([2, 3, 4])('at feature level %i', (level) => {
     expect((await read).value).toBe('new')
   })
 
-  test('close ends every waiting call', async () => {
-    const program = new Program(new ApplyingMember({ level }))
-    const outcomes = [1, 2, 3].map((i) => outcomeOf(program.cluster.kv.put('a', i)))
-    await program.cluster.close()
-    await setImmediate()
+  test('close completes the earlier writes, and does not wait for later ones', async () => {
+    const { program, kv } = shuffled(level)
+    const writes = [
+      ...[1, 2, 3].map((i) => kv.put('a', i)),
+      kv.transaction(async (t) => t.put('b', (await t.get('a')).value!)),
+      program.cluster.publish('topic', ''),
+    ]
+    const again = (): Promise<unknown> => kv.put('loop', '').then(again)
+    outcomeOf(again())
+    await Promise.all([program.cluster.close(), ...writes])
+    expect((await new Program(program.member).cluster.kv.get('b')).value).toBe('3')
+  })
+
+  test('close reports the writes that it gives up', async () => {
+    const { program, kv } = shuffled(level)
+    const warnings: string[] = []
+    program.rpc.warn = (_key, message) => void warnings.push(message)
+    program.intercept = async () => ({ ...LOST, isUnsent: true })
+    const outcomes = [1, 2, 3].map((i) => outcomeOf(kv.put('a', i)))
+    await Promise.all([program.cluster.close(), program.pass(3500)])
     expect(outcomes).toEqual([1, 2, 3].map(() => ({ error: 'SHUTTING_DOWN' })))
+    expect(warnings).toEqual([expect.stringMatching(/gave up on writes .*at most 3/)])
   })
 })
 
@@ -122,11 +138,21 @@ test('without batches, equal increments of a key share a round trip', async () =
   expect(sentCount).toBe(50)
 })
 
-test('with any number of prefixes in use, a call joins few queues and is still blocked', () => {
+test('with any number of prefixes in use, a call is blocked exactly if an earlier one conflicts', () => {
   const order = new KeyOrder<number>(() => undefined)
-  const rangeEnd = Buffer.from('~')
-  for (let i = 1; i <= 500; i++) order.add(i, { reads: [{ key: Buffer.alloc(i), rangeEnd }] })
-  order.add(0, { reads: [{ key: Buffer.from('a'), rangeEnd }] })
-  expect(order.add(0, { writes: [{ key: Buffer.alloc(500) }] }).groups.length).toBeLessThan(70)
-  expect(order.add(0, { writes: [{ key: Buffer.from('ab') }] }).blockedCount).toBe(1)
+  const prng = new SeededPrng(1)
+  const open: ReturnType<typeof order.add>[] = []
+  for (let i = 0; i < 3000; i++) {
+    const key = Buffer.from(String(prng.next(prng.next(50) === 0 ? 100 : 3000)))
+    const ranges = [prng.next(2) === 0 ? { key } : { key, rangeEnd: key }]
+    const place = order.add(i, prng.next(2) === 0 ? { reads: ranges } : { writes: ranges })
+    const a = place.spans[0]!
+    const covers = (x: typeof a, y: typeof a) =>
+      x.isPrefix ? y.name.startsWith(x.name) : x.name === y.name
+    const conflicts = open.some(
+      ({ spans: [b] }) => (a.isWrite || b!.isWrite) && (covers(a, b!) || covers(b!, a)),
+    )
+    expect(place.blockedCount > 0).toBe(conflicts)
+    if (open.push(place) > 300) order.remove(open.shift()!)
+  }
 })

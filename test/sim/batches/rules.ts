@@ -144,13 +144,14 @@ export const RULES = {
     const { appliedIndex } = rig.state
     const one = increment('n')
     const many = Array.from({ length: 513 }, () => one)
-    for (const calls of [
-      many,
-      [one, put('a', MEGABYTE)],
-      [one, remove('a', 'b')],
-      [one, take('a', 'b')],
-    ]) {
+    for (const calls of [many, [one, put('a', MEGABYTE)], [one, take('a', 'b')]]) {
       assert.equal(await rig.send(1, calls), 'batch: 3')
+    }
+    for (const placed of [
+      { position: 1, read: get('a') },
+      { position: 0, read: one },
+    ]) {
+      assert.equal(await rig.send(1, [one], { placed: [placed] }), 'batch: 3')
     }
     const last = Number.MAX_SAFE_INTEGER
     for (const [sequence, oldestAwaited] of [

@@ -6,6 +6,7 @@ import { type Clock, systemClock } from '../../../../lib/clock.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { isTransient } from '../../client/failures.ts'
+import { isBacklog, type QueueOptions, SILENCE_MS } from '../../client/queue-timeouts.ts'
 import {
   ADAPTER_TIMEOUT_MS,
   type AdapterLogger,
@@ -74,7 +75,9 @@ export class CircuitBreaker {
     }
     if (this.#outage !== undefined) throw refusal(this.#outage)
     try {
-      const result = await this.handle.whenOpen(timeoutMs, (_, options) => call(options))
+      const result = await this.handle.whenOpen(timeoutMs, (_, left) =>
+        call(this.#callOptions(left.timeoutMs)),
+      )
       if (this.#outage === undefined) this.#reportRecovery()
       return result
     } catch (error) {
@@ -92,8 +95,9 @@ export class CircuitBreaker {
   runInOrder<T>(access: Access, operation: (call: () => CallOptions) => Promise<T>): Promise<T> {
     return this.run(({ timeoutMs = this.#timeoutMs }) => {
       const endMs = this.#clock.monotonicMs() + timeoutMs
-      const call = () => ({ timeoutMs: Math.max(1, endMs - this.#clock.monotonicMs()) })
-      return this.#order.run(access, () => operation(call))
+      const call = () => this.#callOptions(Math.max(1, endMs - this.#clock.monotonicMs()))
+      const running = this.#order.run(access, () => operation(call))
+      return access.hasSteps ? this.handle.finishBeforeClose(running) : running
     })
   }
 
@@ -112,9 +116,14 @@ export class CircuitBreaker {
     return this.#options.timeoutMs ?? ADAPTER_TIMEOUT_MS
   }
 
+  /** The timeout is meant for outages, so the program's own backlog extends it. */
+  #callOptions(timeoutMs: number): QueueOptions {
+    return { timeoutMs, [SILENCE_MS]: this.#timeoutMs }
+  }
+
   /** `leftMs` is what the failed call has left of its timeout. */
   #onFailure(error: RaftbaseError, leftMs: number): void {
-    if (!isOutage(error)) this.#reportFailure(error)
+    if (!isOutage(error) || isBacklog(error)) this.#reportFailure(error)
     else if (this.#outage === undefined) this.#confirming ??= this.#confirm(error, leftMs)
   }
 
@@ -145,7 +154,9 @@ export class CircuitBreaker {
       await this.handle.whenOpen(timeoutMs, ({ kv }, call) => kv.get(this.#options.prefix, call))
       return undefined
     } catch (error) {
-      return error instanceof RaftbaseError && isOutage(error) ? error : undefined
+      return error instanceof RaftbaseError && isOutage(error) && !isBacklog(error)
+        ? error
+        : undefined
     }
   }
 

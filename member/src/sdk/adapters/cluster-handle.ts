@@ -33,6 +33,11 @@ export class ClusterHandle {
     return this.#cluster?.isClosing ?? this.#failure !== undefined
   }
 
+  /** Makes the cluster's `close` wait for an operation that has writes left to make. */
+  finishBeforeClose<T>(operation: Promise<T>): Promise<T> {
+    return this.#cluster?.finishBeforeClose(operation) ?? operation
+  }
+
   /** Calls `listener` once the cluster is open or has failed to open, in order with other calls. */
   onSettled(listener: (failure: RaftbaseError | undefined) => void): void {
     if (this.#cluster !== undefined || this.#failure !== undefined) listener(this.#failure)
@@ -46,7 +51,8 @@ export class ClusterHandle {
   ): Promise<T> {
     if (this.#cluster !== undefined) return work(this.#cluster, { timeoutMs })
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
-    if (this.#waiting.size >= WAITING_MAX) return Promise.reject(notOpen(`${WAITING_MAX} calls`))
+    if (this.#waiting.size >= WAITING_MAX)
+      return Promise.reject(notOpen(`${WAITING_MAX} calls`, { reason: 'backlog' }))
     const endMs = this.#clock.monotonicMs() + timeoutMs
     const run = async () => this.whenOpen(Math.max(1, endMs - this.#clock.monotonicMs()), work)
     return new Promise((resolve, reject) => {
@@ -79,7 +85,7 @@ export class ClusterHandle {
   }
 }
 
-function notOpen(limit: string): RaftbaseError {
+function notOpen(limit: string, details = {}): RaftbaseError {
   const message = `the cluster is still opening after ${limit}: check that a majority of its members runs, or await openCluster before the program serves requests`
-  return new RaftbaseError('TIMEOUT', message)
+  return new RaftbaseError('TIMEOUT', message, { details })
 }

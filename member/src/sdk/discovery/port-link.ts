@@ -83,7 +83,11 @@ export class PortLink implements Link {
         },
         ended: (ending) => {
           signal?.removeEventListener('abort', onAbort)
-          resolve(message === undefined ? { status: ending } : { status: ending, message })
+          resolve(
+            message === undefined
+              ? { status: ending, isDirect: true }
+              : { status: ending, message },
+          )
         },
       })
       signal?.addEventListener('abort', onAbort, { once: true })

@@ -45,15 +45,17 @@ export class PortChannel implements Channel {
     request: Uint8Array,
     { timeoutMs, signal, token, isLastOfTurn }: SendOptions,
   ): Promise<Reply> {
-    if (this.isClosed) return Promise.resolve({ status: STOPPED, cause: this.failure })
-    if (this.isRemoved) return Promise.resolve({ status: REMOVED })
+    if (this.isClosed)
+      return Promise.resolve({ status: STOPPED, cause: this.failure, isDirect: true })
+    if (this.isRemoved) return Promise.resolve({ status: REMOVED, isDirect: true })
     return new Promise((resolve) => {
       let message: Uint8Array | undefined
       const finish = (ending: Status, last: Uint8Array | undefined): void => {
         signal?.removeEventListener('abort', onAbort)
         const whole = last ?? message
         if (this.isClosed) resolve({ status: ending, isUnanswered: true, cause: this.failure })
-        else resolve(whole === undefined ? { status: ending } : { status: ending, message: whole })
+        else if (whole === undefined) resolve({ status: ending, isDirect: true })
+        else resolve({ status: ending, message: whole })
       }
       const listener: Listener = {
         message: (bytes) => {

@@ -214,7 +214,8 @@ export class Machine<State, Command, Result> {
   propose(command: Command, options: CallOptions = {}): Promise<Result> {
     return runCall(this.#rpc, { name: 'machine.propose', target: this.name, options }, async () => {
       checkOptions('propose', options, CALL_VALIDATORS)
-      return (await this.#proposer.propose(commandLine(command), options)) as Result
+      const proposed = this.#proposer.propose(commandLine(command), options)
+      return (await this.#rpc.unfinished.track(proposed)) as Result
     })
   }
 

@@ -125,7 +125,7 @@ export class Seniority {
   /** Requests the checkpoints that any program needs, until the machine ends. It never rejects. */
   async run(proposer: Pick<Proposer, 'chooseFormat' | 'propose' | 'checkpoint'>): Promise<void> {
     const { rpc, signal, checkpoints, follower, roster } = this.#options
-    let backoffMs = RETRY_MS
+    const backoff = rpc.backoff({ baseMs: 2 * RETRY_MS, maxMs: RETRY_MS_MAX })
     while (!signal.aborted && !rpc.isClosed) {
       try {
         await proposer.chooseFormat()
@@ -140,16 +140,13 @@ export class Seniority {
         }
         const { storedIndex } = checkpoints
         if (await this.#waitForNeed()) await proposer.checkpoint()
-        if (checkpoints.storedIndex > storedIndex) backoffMs = RETRY_MS
+        if (checkpoints.storedIndex > storedIndex) backoff.reset()
       } catch (error) {
         const isPermanent = !isTransient(error)
         checkpoints.failed(error)
-        if (isPermanent) {
-          // A full store or a read-only user must not block the rollout that may fix it.
-          if (!signal.aborted) this.#waiveComparison()
-          backoffMs = Math.min(2 * backoffMs, RETRY_MS_MAX)
-        }
-        await rpc.pause(isPermanent ? backoffMs : RETRY_MS, signal)
+        // A full store or a read-only user must not block the rollout that may fix it.
+        if (isPermanent && !signal.aborted) this.#waiveComparison()
+        await rpc.pause(isPermanent ? backoff.nextMs() : RETRY_MS, signal)
       }
     }
   }

@@ -123,7 +123,7 @@ export class UnaryCall<Request>
   isAborted = false
 
   // WaitingRead, PendingProposal: the tables of reads and proposals set these fields.
-  deadlineMs = 0
+  timeoutAtMs = 0
   settled = false
   sequence = 0
   data: Uint8Array = NO_DATA

@@ -14,8 +14,11 @@ import { toDelete, toPutBody, toTxnBody } from './kv-convert.ts'
 import type { BatchBody, BatchWrite, KeyOperation } from './operations.ts'
 import { withExpiries } from './put-expiries.ts'
 
+type Kind = (typeof BatchCallKind)[keyof typeof BatchCallKind]
+
 /** Throws WIRE_MALFORMED. */
-export function decodeWrite({ kind, request }: BatchCall): KeyOperation {
+export function decodeWrite({ kind: number, request }: BatchCall): KeyOperation {
+  const kind = number as Kind
   switch (kind) {
     case BatchCallKind.PUT:
       return toPutBody(kv.decodePutRequest(request))
@@ -39,8 +42,11 @@ export function decodeWrite({ kind, request }: BatchCall): KeyOperation {
       const { key, by, ttlMs, fence, disposable } = keys.decodeIncrementRequest(request)
       return { type: 'increment', key, by, ttlMs, fence, disposable }
     }
+    case BatchCallKind.RANGE:
+    case BatchCallKind.DEADLINES:
+      return malformed('a read is among the writes', { kind })
     default:
-      return malformed('unknown kind of call', { kind })
+      return malformed('unknown kind of call', { kind: kind satisfies never })
   }
 }
 
@@ -79,22 +85,28 @@ function toWrite({ call, quotaBytes, refusal, alarmOf }: wire.BatchWrite): Batch
 
 /**
  * Returns true if the work of a write may grow with the store. It must be the only write of its
- * entry, because an entry can be applied in slices only if it has a single revision.
+ * entry, because an entry can be applied in slices only if it has a single revision. This leaves out
+ * the plain deletes of ranges, which the proposing member measures.
  */
 export function isWide(write: KeyOperation): boolean {
   switch (write.type) {
     case 'put':
-      return write.prevKv === true
     case 'deleteRange':
-      return isWideOp({ type: 'delete', delete: write })
+      return write.prevKv === true
     case 'txn':
-      return isWideTxn(write)
+      return (
+        isWideTxn(write) && isWideTxn({ ...write, success: write.success.filter(isUnmeasured) })
+      )
     case 'touch':
     case 'increment':
       return false
     default:
       return unreachable(write)
   }
+}
+
+function isUnmeasured(op: TxnOp): boolean {
+  return op.type !== 'delete' || op.delete.prevKv === true
 }
 
 function isWideTxn({ compares, success, failure }: TxnRequest): boolean {

@@ -39,6 +39,7 @@ import { TxnWork } from './txn-work.ts'
 import { readVersions, type VersionsQuery, type VersionsResult } from './versions.ts'
 import { type DeleteResult, type PutResult, putInto, WriteTxn } from './write-txn.ts'
 
+export { planOf } from './range.ts'
 export { PREFIXES_BYTES_MAX } from './trimmed-prefixes.ts'
 export { isReadOnlyTxn } from './txn.ts'
 export type { TxnOpResult, TxnOptions, TxnResult } from './txn.ts'
@@ -191,6 +192,11 @@ export class Store {
     if (reason !== undefined) return refuse(reason, this.#state)
     const refusal = refuseRevision(query, this.#state)
     return refusal ?? evaluateRange(this.#state, query, this.#state.revision)
+  }
+
+  /** Estimates the work of `range`, in keys. */
+  rangeCost(query: RangeQuery): number {
+    return rangeCost(this.#state, query)
   }
 
   /** Returns true if `range` may block other work. */

@@ -197,7 +197,10 @@ test('the member is notified of a snapshot before the waiting reads, so that the
   const order: string[] = []
   const { reads, applier } = scene({ onInstalled: () => void order.push('installed') })
   const confirmed = () => void order.push('read')
-  reads.enter({ deadlineMs: 0, settled: false, confirmed, failed: () => order.push('failed') }, 100)
+  reads.enter(
+    { timeoutAtMs: 0, settled: false, confirmed, failed: () => order.push('failed') },
+    100,
+  )
   reads.confirmed(reads.startRound()!, 9, 0)
   applier.pause()
   applier.install(stateAt(9), { index: 9, term: 1, confState: CONF_STATE })

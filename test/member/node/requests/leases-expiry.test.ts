@@ -135,7 +135,7 @@ test('a lease outlives an entry that takes longer to apply than its TTL, if a re
   await leader.look()
   const answers: unknown[] = []
   const note = (answer: unknown): void => void answers.push(answer)
-  const waiting = { number: 0, deadlineMs: 0, sentAtMs: undefined, responded: note, failed: note }
+  const waiting = { number: 0, timeoutAtMs: 0, sentAtMs: undefined, responded: note, failed: note }
   leader.leases.enter({ lease: LEASE, renews: true, ...waiting }, 7000)
   for (let ms = 0; ms < 4500; ms += CHECK_MS) await leader.look(CHECK_MS, 0)
   for (let ms = 0; ms < 1200; ms += CHECK_MS) await leader.look()

@@ -75,7 +75,7 @@ function scene() {
       lease: LEASE,
       renews,
       number: 0,
-      deadlineMs: 0,
+      timeoutAtMs: 0,
       sentAtMs: undefined,
       responded: (remaining) => heard.push(remaining),
       failed: (error) => heard.push((error as RaftbaseError).code),

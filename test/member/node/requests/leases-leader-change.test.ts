@@ -111,7 +111,7 @@ test('a timely renewal writes nothing, and a late one waits until its checkpoint
     failed: (error: unknown) => entryCounts.push(error),
   }
   for (const pauseMs of [1000, 2000, 1000, 100]) {
-    member.leases.enter({ ...renewal, number: 0, deadlineMs: 0, sentAtMs: undefined }, 1000)
+    member.leases.enter({ ...renewal, number: 0, timeoutAtMs: 0, sentAtMs: undefined }, 1000)
     await cluster.pass(pauseMs)
   }
   expect(entryCounts).toEqual([0, 0, 2, 2])

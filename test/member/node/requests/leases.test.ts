@@ -103,7 +103,7 @@ function renewal(heard: unknown[], renews = true): WaitingLease {
     lease: LEASE,
     renews,
     number: 0,
-    deadlineMs: 0,
+    timeoutAtMs: 0,
     sentAtMs: undefined,
     responded: (remaining) => void heard.push(remaining),
     failed: (error) => void heard.push((error as RaftbaseError).code),

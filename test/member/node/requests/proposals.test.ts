@@ -284,7 +284,7 @@ test('the table keeps no reference to a request, whatever its outcome (guarantee
   const refs: WeakRef<object>[] = []
   const enter = (): number => {
     const settled = { queued: false, settled: false, isOnce: false, sentTerm: undefined }
-    const waiting = { sequence: 0, data: new Uint8Array(0), deadlineMs: 0, ...settled }
+    const waiting = { sequence: 0, data: new Uint8Array(0), timeoutAtMs: 0, ...settled }
     const proposal = { ...waiting, applied() {}, failed() {} }
     refs.push(new WeakRef(proposal))
     proposals.enter(proposal, new Uint8Array(1), 100)

@@ -140,7 +140,7 @@ test('the table keeps no reference to a read, whatever its outcome (guarantee 8)
   const { reads } = setUp()
   const refs: WeakRef<object>[] = []
   const enter = (): void => {
-    const read = { deadlineMs: 0, settled: false, confirmed() {}, failed() {} }
+    const read = { timeoutAtMs: 0, settled: false, confirmed() {}, failed() {} }
     refs.push(new WeakRef(read))
     reads.enter(read, 1000)
   }

@@ -233,6 +233,17 @@ describe('connection state recovery', () => {
     await expect.poll(() => [numbers('from0'), numbers('from1')]).toEqual([all, all])
   })
 
+  test('a client recovers again and again, although it gets only missed events', async () => {
+    const { a, b } = await afterLoss()
+    for (const [i, { io, url }] of [a, a, b, b, a].entries()) {
+      for (const server of [a, b]) server.io.emit('missed')
+      await Promise.all([a, b].map((server) => server.io.fetchSockets()))
+      expect(await resume(a.client, url)).toBe(true)
+      expect(a.client.seen.filter(([event]) => event === 'missed')).toHaveLength(2 * (i + 1))
+      await lose(a.client, io)
+    }
+  })
+
   test.each([false, true])('a new server needs the history (compacted: %s)', async (compacts) => {
     const { member, a, b } = await afterLoss()
     b.io.emit('missed')

@@ -150,7 +150,7 @@ export class KeyvRaftbase {
       )
       return true
     } catch (error) {
-      this.#stale.addKey(stored, prefix)
+      this.#stale.addKey(stored, prefix, error)
       if (isOutage(error)) return false
       // The cluster is available, so other instances need not see the old value until a retry.
       await this.#stale.replacing(stored, 'key', () => this.#remove(stored)).catch(ifUnavailable)
@@ -179,7 +179,7 @@ export class KeyvRaftbase {
       ])
       return value !== undefined && count > 0
     } catch (error) {
-      this.#stale.addKey(stored, prefix)
+      this.#stale.addKey(stored, prefix, error)
       throw error
     }
   }
@@ -294,7 +294,7 @@ export class KeyvRaftbase {
         results.push(this.#order.run(access, () => before?.then(start) ?? start()))
       }
     }
-    await Promise.allSettled(results)
+    await this.#breaker.handle.finishBeforeClose(Promise.allSettled(results))
     return Promise.all(results)
   }
 

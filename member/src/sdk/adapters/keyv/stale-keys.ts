@@ -4,10 +4,13 @@
 
 import { systemTimers } from '../../../../../lib/clock.ts'
 import { isTransient } from '../../../client/failures.ts'
+import { isBacklog } from '../../../client/queue-timeouts.ts'
 import type { Deleted } from '../../keys.ts'
 
 /** With more keys than this, their whole namespace is deleted instead. */
 const KEYS_MAX = 10_000
+/** A burst that outlasts its bound fails many writes at once, although the cluster is available. */
+const BACKLOG_KEYS_MAX = 1_000_000
 const RETRY_MS = 250
 const BATCH_KEYS = 64
 
@@ -35,8 +38,9 @@ export class StaleKeys {
   }
 
   /** `prefix` is that of the key's namespace. */
-  addKey(key: string, prefix: string): void {
-    if (this.#keys.size >= KEYS_MAX || this.#prefixes.has(prefix)) return this.addPrefix(prefix)
+  addKey(key: string, prefix: string, failure: unknown): void {
+    const keysMax = isBacklog(failure) ? BACKLOG_KEYS_MAX : KEYS_MAX
+    if (this.#keys.size >= keysMax || this.#prefixes.has(prefix)) return this.addPrefix(prefix)
     this.#keys.set(key, Symbol())
     this.#schedule()
   }

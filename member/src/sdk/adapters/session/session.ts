@@ -63,6 +63,8 @@ const RETURNED_SECONDS: Validator = {
 const TTL_SECONDS = 24 * 60 * 60
 /** After this time, a request reads the deadline again, because another may have shortened it. */
 const SEEN_MS_MAX = 1000
+/** A delete has a second step only if its outcome is unknown. */
+const DELETING = { hasSteps: true, isPerRequest: true } as const
 const LISTING: Access = { key: ALL_KEYS, hasSteps: false }
 
 /**
@@ -167,7 +169,7 @@ export class SessionStore extends EventEmitter {
   destroy(id: string): Promise<void>
   destroy(id: string, callback?: SessionCallback): void
   destroy(id: string, callback?: SessionCallback): unknown {
-    const deleted = this.#run({ key: id, hasSteps: true }, (keys) => keys.delete(id))
+    const deleted = this.#run({ key: id, ...DELETING }, (keys) => keys.delete(id))
     this.#responses.holdAllOf(id, deleted)
     return answer(deleted, callback)
   }
@@ -218,7 +220,7 @@ export class SessionStore extends EventEmitter {
   clear(): Promise<void>
   clear(callback?: SessionCallback): void
   clear(callback?: SessionCallback): unknown {
-    const cleared = this.#run({ key: ALL_KEYS, hasSteps: true }, (keys) => keys.clear())
+    const cleared = this.#run({ key: ALL_KEYS, ...DELETING }, (keys) => keys.clear())
     return answer(cleared, callback)
   }
 

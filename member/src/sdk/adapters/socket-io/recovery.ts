@@ -139,8 +139,11 @@ export class Recovery {
       if (rooms.some((room) => opts.except.includes(room))) return
       packets.push([...(packet as Packet).data, next])
     }
+    // The number moves with the position, or the next recovery would take the difference for a gap.
+    let passed = offset.number
     for (const entry of this.#backlog.after(offset)) {
-      add(entry.item, entry, textOf(offset.server, offset.number, entry))
+      if (entry.item.from === offset.server) passed = Math.max(passed, entry.item.number ?? 0)
+      add(entry.item, entry, textOf(offset.server, passed, entry))
     }
     for (const [number, bytes] of this.#sent) {
       const next = textOf(this.#link.id, number, this.#backlog.position)

@@ -15,7 +15,7 @@ import {
   toRange,
 } from '../../../store/apply/request.ts'
 import { status, type Status } from '../../../net/grpc/status.ts'
-import { checkDelete, checkPut, validateTxn } from '../../../store/mvcc/store.ts'
+import { checkDelete, checkPut, type RangeQuery, validateTxn } from '../../../store/mvcc/store.ts'
 import type { ServingMember } from '../../../store/node/facade.ts'
 import { checkInterval } from '../../../store/node/time/overdue.ts'
 import { BATCH_BYTES_MAX, BATCH_CALLS_MAX, BATCH_WINDOW } from '../../../wire/batch-limits.ts'
@@ -30,6 +30,7 @@ import {
   respondToBatch,
 } from '../batch-response.ts'
 import { failureStatus, refusalStatus, tooManyOps } from '../error-map.ts'
+import { SharedDeletes } from '../shared-deletes.ts'
 import { unary } from '../unary.ts'
 import { deadlinesQueryOf } from './keys.ts'
 
@@ -40,6 +41,11 @@ const LEVEL_TOO_LOW: Status = {
   ),
   details: { reason: 'levelTooLow' },
 }
+
+const DEFERRED = encodeStatus({
+  ...status('aborted', 'the batch deletes too many keys: split it'),
+  details: { reason: 'deferred' },
+})
 
 /** Metrics count each call under the method that it stands for. */
 const PATHS: Readonly<Record<number, string>> = {
@@ -58,6 +64,7 @@ export const batch = unary<Batch>({
   decode: (bytes) => ({
     message: wire.decodeBatchRequest(bytes),
     reads: [],
+    placed: undefined,
     codes: undefined,
     startedMs: undefined,
   }),
@@ -98,22 +105,30 @@ function begin(call: BatchCall, member: ServingMember): void {
   const { client, session, sequence, oldestAwaited, calls } = message
   const problem = whyInvalid(message)
   if (problem !== undefined) return call.end(status('invalidArgument', problem))
+  for (const { position, read } of message.placed) {
+    call.request.placed ??= new Map()
+    call.request.placed.set(position, { kind: read!.kind, query: queryOf(read!) })
+  }
+  for (const one of calls) if (isRead(one)) reads.push(queryOf(one))
   const writes: BatchWrite[] = []
   const context = { caller: call.caller, earlier: writes }
+  const isShared = calls.length - reads.length > 1
+  const deletes = isShared ? new SharedDeletes(member.stateMachine.store) : undefined
   let hasWide = false
-  for (const one of calls) {
-    if (one.kind === wire.BatchCallKind.RANGE) reads.push(toRange(decodeRangeRequest(one.request)))
-    else if (one.kind === wire.BatchCallKind.DEADLINES)
-      reads.push(deadlinesQueryOf(decodeDeadlinesRequest(one.request)))
+  let isDeferred = false
+  for (let i = 0; i < calls.length; i++) {
+    const one = calls[i]!
+    if (isRead(one)) continue
+    const request = decodeWrite(one)
+    hasWide ||= isWide(request)
+    const invalid = refusalOfShape(request, call.txnOpsMax)
+    // The later writes may have to follow a deferred one.
+    isDeferred ||= invalid === undefined && deletes?.maybeAdd(request) === false
+    if (isDeferred) writes.push({ refusal: DEFERRED })
+    else if (invalid !== undefined) writes.push({ refusal: encodeStatus(invalid) })
     else {
-      const request = decodeWrite(one)
-      hasWide ||= isWide(request)
-      const invalid = refusalOfShape(request, call.txnOpsMax)
-      if (invalid !== undefined) writes.push({ refusal: encodeStatus(invalid) })
-      else {
-        const overdue = whyOverdue(member, request)
-        writes.push(toBatchWrite(overdue ?? member.requests.checkBatchWrite(one, request, context)))
-      }
+      const overdue = whyOverdue(member, call.request.placed?.get(i)?.query ?? readIn(request))
+      writes.push(toBatchWrite(overdue ?? member.requests.checkBatchWrite(one, request, context)))
     }
   }
   if (hasWide && writes.length > 1) {
@@ -126,8 +141,28 @@ function begin(call: BatchCall, member: ServingMember): void {
   else call.write({ type: 'batch', client, session, sequence, oldestAwaited, writes })
 }
 
-function whyInvalid({ calls, sequence, oldestAwaited }: wire.BatchRequest): string | undefined {
-  const bytes = calls.reduce((sum, { request }) => sum + request.length, 0)
+function queryOf({ kind, request }: wire.BatchCall): RangeQuery {
+  return kind === wire.BatchCallKind.RANGE
+    ? toRange(decodeRangeRequest(request))
+    : deadlinesQueryOf(decodeDeadlinesRequest(request))
+}
+
+function whyInvalid({
+  calls,
+  placed,
+  sequence,
+  oldestAwaited,
+}: wire.BatchRequest): string | undefined {
+  let bytes = calls.reduce((sum, { request }) => sum + request.length, 0)
+  let last = -1
+  for (const { position, read } of placed) {
+    const isAtWrite = position > last && position < calls.length && !isRead(calls[position]!)
+    if (!isAtWrite || read === undefined || !isRead(read)) {
+      return 'placed must have reads, at the ascending positions of writes'
+    }
+    last = position
+    bytes += read.request.length
+  }
   if (calls.length > BATCH_CALLS_MAX || (calls.length > 1 && bytes > BATCH_BYTES_MAX)) {
     return `the batch has more than ${BATCH_CALLS_MAX} calls or ${BATCH_BYTES_MAX} bytes: split it`
   }
@@ -145,11 +180,19 @@ function toBatchWrite(write: BatchWrite | RaftbaseError): BatchWrite {
   return { refusal: encodeStatus(refusal) }
 }
 
-/** A read that must precede a write travels as a transaction, and must not show an expired key. */
-function whyOverdue(member: ServingMember, request: RequestBody): RaftbaseError | undefined {
+/** A read of one key that must precede a write travels as a transaction. */
+function readIn(request: RequestBody): RangeQuery | undefined {
   const op = request.type === 'txn' && request.success.length === 1 ? request.success[0] : undefined
+  return op?.type === 'range' ? op.range : undefined
+}
+
+/** A read among the writes must not show an expired key. */
+function whyOverdue(
+  member: ServingMember,
+  read: RangeQuery | undefined,
+): RaftbaseError | undefined {
   try {
-    if (op?.type === 'range') checkInterval(member, op.range)
+    if (read !== undefined) checkInterval(member, read)
     return undefined
   } catch (error) {
     if (error instanceof RaftbaseError) return error

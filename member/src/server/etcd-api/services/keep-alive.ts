@@ -173,7 +173,7 @@ class Renewal implements WaitingLease {
   readonly lease: string
   readonly renews = true
   number = 0
-  deadlineMs = 0
+  timeoutAtMs = 0
   sentAtMs: number | undefined
   /** Undefined until the leader has responded. */
   ttlSeconds: number | undefined

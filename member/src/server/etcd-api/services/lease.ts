@@ -135,7 +135,7 @@ class TimeToLive implements WaitingLease {
   readonly lease: string
   readonly renews = false
   number = 0
-  deadlineMs = 0
+  timeoutAtMs = 0
   sentAtMs: number | undefined
   readonly #call: UnaryCall<LeaseTimeToLiveRequest>
   readonly #member: ServingMember

@@ -56,7 +56,7 @@ export interface WaitingLease {
   /** True if the request restarts the lease's TTL. */
   readonly renews: boolean
   number: number
-  deadlineMs: number
+  timeoutAtMs: number
   /** The time at which the request was last sent to a leader, or undefined until it is sent. */
   sentAtMs: number | undefined
   /**
@@ -179,7 +179,7 @@ export class Leases {
       return
     }
     request.number = ++this.#number
-    request.deadlineMs = this.#options.clock.monotonicMs() + timeoutMs
+    request.timeoutAtMs = this.#options.clock.monotonicMs() + timeoutMs
     request.sentAtMs = undefined
     this.#waiting.set(request.number, request)
     this.#unsent.push(request)
@@ -319,7 +319,7 @@ export class Leases {
         'leadership not confirmed, retrying the lease requests',
       )
     }
-    reads.enter({ deadlineMs: 0, settled: false, confirmed, failed }, settings.publishTimeoutMs)
+    reads.enter({ timeoutAtMs: 0, settled: false, confirmed, failed }, settings.publishTimeoutMs)
     driver.wake()
   }
 
@@ -373,7 +373,7 @@ export class Leases {
     this.#options.stateMachine().leaseCheckpoints.tick(nowMs)
     const unsent: WaitingLease[] = []
     for (const request of this.#waiting.values()) {
-      if (request.deadlineMs <= nowMs) {
+      if (request.timeoutAtMs <= nowMs) {
         this.#waiting.delete(request.number)
         request.failed(
           new RaftbaseError('TIMEOUT', 'the lease request timed out waiting for the leader'),

@@ -20,7 +20,7 @@ export interface PendingProposal<Result> {
   sequence: number
   /** The encoded replicated request. It is empty for a request that is proposed only once. */
   data: Uint8Array
-  deadlineMs: number
+  timeoutAtMs: number
   /** The request counts towards this user's share of the table. The object's creator sets it. */
   readonly confinedUser?: string | undefined
   /**
@@ -171,13 +171,13 @@ export class Proposals<Result> {
     }
     proposal.sequence = ++this.#sequence
     proposal.data = data
-    proposal.deadlineMs = this.#clock.monotonicMs() + timeoutMs
+    proposal.timeoutAtMs = this.#clock.monotonicMs() + timeoutMs
     proposal.isOnce = false
     proposal.sentTerm = undefined
     proposal.queued = true
     proposal.settled = false
     this.#pending.add(proposal.sequence, proposal)
-    this.#sweepAtMs = Math.min(this.#sweepAtMs, proposal.deadlineMs)
+    this.#sweepAtMs = Math.min(this.#sweepAtMs, proposal.timeoutAtMs)
     this.#bytes += data.length
     this.#countShares.add(user, 1)
     this.#byteShares.add(user, data.length)
@@ -199,13 +199,13 @@ export class Proposals<Result> {
     const sequence = ++this.#sequence
     const proposed = propose(sequence)
     if (!proposed.accepted) return { refused: proposed.reason }
-    const deadlineMs = this.#clock.monotonicMs() + timeoutMs
-    this.#sweepAtMs = Math.min(this.#sweepAtMs, deadlineMs)
+    const timeoutAtMs = this.#clock.monotonicMs() + timeoutMs
+    this.#sweepAtMs = Math.min(this.#sweepAtMs, timeoutAtMs)
     const answer = new Promise<Answer>((resolve, reject) => {
       this.#pending.add(sequence, {
         ...promised({ read, resolve, reject }),
         sequence,
-        deadlineMs,
+        timeoutAtMs,
         isOnce: true,
         sentTerm: proposed.term,
       })
@@ -302,7 +302,7 @@ export class Proposals<Result> {
     const proposal = this.#pending.get(sequence)
     if (proposal === undefined) return
     const graceEndMs = this.#clock.monotonicMs() + APPLYING_GRACE_MS
-    proposal.deadlineMs = Math.max(proposal.deadlineMs, graceEndMs)
+    proposal.timeoutAtMs = Math.max(proposal.timeoutAtMs, graceEndMs)
   }
 
   /**
@@ -341,8 +341,8 @@ export class Proposals<Result> {
     if (nowMs < this.#sweepAtMs) return
     this.#sweepAtMs = Infinity
     for (const proposal of this.#pending.values()) {
-      this.#sweepAtMs = Math.min(this.#sweepAtMs, proposal.deadlineMs)
-      if (proposal.deadlineMs > nowMs) continue
+      this.#sweepAtMs = Math.min(this.#sweepAtMs, proposal.timeoutAtMs)
+      if (proposal.timeoutAtMs > nowMs) continue
       const whyUnsent =
         this.#held?.has(proposal) === true
           ? 'the request waited for a compaction until its deadline'
@@ -424,7 +424,7 @@ function promised<Result, Answer>(options: {
     confinedUser,
     sequence: 0,
     data: NO_DATA,
-    deadlineMs: 0,
+    timeoutAtMs: 0,
     isOnce: false,
     applied(result) {
       let answer: Answer

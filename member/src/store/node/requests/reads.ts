@@ -10,7 +10,7 @@ import type { NodeObserver } from '../types.ts'
 
 /** One object per read. A front end may supply its own, and `Reads` fills in the fields. */
 export interface WaitingRead {
-  deadlineMs: number
+  timeoutAtMs: number
   settled: boolean
   /**
    * Called when a read of the local state is linearizable. Must not throw. Either this or `failed`
@@ -81,7 +81,7 @@ export class Reads {
    */
   wait(timeoutMs: number): Promise<void> {
     return new Promise<void>((confirmed, failed) => {
-      this.enter({ deadlineMs: 0, settled: false, confirmed, failed }, timeoutMs)
+      this.enter({ timeoutAtMs: 0, settled: false, confirmed, failed }, timeoutMs)
     })
   }
 
@@ -99,7 +99,7 @@ export class Reads {
       return
     }
     this.#count++
-    read.deadlineMs = this.#clock.monotonicMs() + timeoutMs
+    read.timeoutAtMs = this.#clock.monotonicMs() + timeoutMs
     read.settled = false
     this.#unsent.push(read)
   }
@@ -155,7 +155,7 @@ export class Reads {
     if (this.#count === 0) return
     this.#maybeEndDelay()
     // A delayed read has a correct result, so it proceeds at its deadline instead of failing.
-    this.#release(this.#delayed.filter((read) => read.deadlineMs <= nowMs))
+    this.#release(this.#delayed.filter((read) => read.timeoutAtMs <= nowMs))
     this.#delayed = this.#delayed.filter((read) => !read.settled)
     for (const [context, round] of this.#rounds) {
       this.#expire(round.reads, nowMs)
@@ -214,7 +214,7 @@ export class Reads {
 
   #expire(reads: readonly WaitingRead[], nowMs: number): void {
     for (const read of reads) {
-      if (read.settled || read.deadlineMs > nowMs) continue
+      if (read.settled || read.timeoutAtMs > nowMs) continue
       this.#metrics?.count('failedRead')
       this.#fail(
         read,

@@ -1,0 +1,94 @@
+// Tests that a program's own burst waits its turn, and that a timeout says where its time went.
+
+import { expect, test } from 'vitest'
+import { BACKLOG_MS_MAX } from '../../../member/src/client/queue-timeouts.ts'
+import { CircuitBreaker } from '../../../member/src/sdk/adapters/circuit-breaker.ts'
+import { NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
+import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { LOST, outcomeOf, Program } from './program.ts'
+
+const ROUND_MS = 500
+const times = <T>(count: number, make: (i: number) => T) =>
+  Array.from({ length: count }, (_, i) => make(i))
+
+/** At level 3, the writes of one key take a round each. */
+async function start(level: number) {
+  const program = new Program(new ApplyingMember({ level }))
+  const { cluster, rpc } = program
+  await cluster.kv.put('ready', '')
+  const warnings: string[] = []
+  const warn = (_about: unknown, message: string) => void warnings.push(message)
+  rpc.warn = warn
+  program.intercept = (method, send) =>
+    level < 4 && method === 'Batch' ? send() : rpc.pause(ROUND_MS).then(send)
+  const options = { adapter: 'test', prefix: 'a', consequence: '', logger: { info: warn, warn } }
+  const breaker = new CircuitBreaker(cluster, { ...options, timeoutMs: 1200 }, rpc.clock)
+  const set = (key: string) => breaker.run((call) => cluster.kv.put(key, '', call))
+  return { program, kv: cluster.kv, warnings, set }
+}
+
+test.each([
+  { level: 4, count: 30_000 },
+  { level: 3, count: 2000 },
+])(
+  "a burst outlasts an adapter's timeout, and other calls pass it (level $level)",
+  async ({ level, count }) => {
+    const { program, kv, warnings, set } = await start(level)
+    const burst = outcomeOf(Promise.all(times(count, (i) => set(`cache/${i}`))).then(Boolean))
+    const sameTurn = outcomeOf(set('session/ada').then(Boolean))
+    await program.pass(ROUND_MS)
+    expect(sameTurn).toEqual({ value: true })
+    const later = outcomeOf(Promise.all([set('cache/x'), kv.get('cache/y')]).then(Boolean))
+    await program.pass(2 * ROUND_MS)
+    expect([later, burst]).toEqual([{ value: true }, {}])
+    await program.pass(10 * ROUND_MS)
+    expect([burst, warnings]).toEqual([{ value: true }, []])
+  },
+)
+
+test('a backlog beyond its bound fails with one warning, and is no outage', async () => {
+  const { program, warnings, set } = await start(3)
+  const burst = Promise.allSettled(times(200, () => set('a')))
+  await program.pass(BACKLOG_MS_MAX + 2000)
+  const results = await burst
+  expect(results[BACKLOG_MS_MAX / ROUND_MS]!.status).toBe('fulfilled')
+  const details = { reason: 'backlog', waitedFor: 'queue', queuedMs: 61_200, sentMs: 0 }
+  expect(results.at(-1)).toMatchObject({ reason: { code: 'TIMEOUT', details } })
+  expect(warnings).toEqual([
+    expect.stringContaining('smaller groups'),
+    'a call to the cluster failed',
+  ])
+})
+
+test('a backlog does not extend a timeout that the program has chosen', async () => {
+  const { program, kv } = await start(3)
+  const outcomes = times(5, () => outcomeOf(kv.put('a', '', { timeoutMs: 1200 })))
+  await program.pass(1200)
+  expect(outcomes.at(-1)).toEqual({ error: 'TIMEOUT' })
+})
+
+test('answers to reads do not keep writes waiting for a cluster that commits nothing', async () => {
+  const { program, kv, set } = await start(3)
+  program.intercept = (method, send) => (method === 'Put' ? new Promise(() => undefined) : send())
+  const outcomes = times(2, () => outcomeOf(set('a')))
+  for (let i = 0; i < 12; i++) await Promise.all([kv.get('b'), program.pass(100)])
+  expect(outcomes[1]).toEqual({ error: 'TIMEOUT' })
+})
+
+test('close waits for a backlog that is moving', async () => {
+  const { program, warnings, set } = await start(3)
+  await Promise.all([...times(20, () => set('a')), program.cluster.close(), program.pass(11_000)])
+  expect(warnings).toEqual([])
+})
+
+test.each([
+  { reply: LOST, waitedFor: 'answer' },
+  { reply: { status: NO_LEADER }, waitedFor: 'leader' },
+])('a write that was sent says that it waited for the $waitedFor', async ({ reply, waitedFor }) => {
+  const { program, kv } = await start(4)
+  program.intercept = async () => reply
+  const [result] = await Promise.allSettled([kv.put('a', ''), program.pass(10_500)])
+  expect(result).toMatchObject({
+    reason: { code: 'OUTCOME_UNKNOWN', details: { waitedFor, queuedMs: 0 } },
+  })
+})
