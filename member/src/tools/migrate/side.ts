@@ -2,8 +2,10 @@
 // cluster responds, logs in if a user is given, and checks that every response comes from the same
 // cluster. Its errors name the side and the remedy.
 
+import { backoffMs } from '../../../../lib/backoff.ts'
 import { type Clock, pause, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
+import { systemPrng } from '../../../../lib/prng.ts'
 import { type EtcdReason, mentions } from '../../client/etcd-messages.ts'
 import { SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import type { Channel, StreamingCall, Listener } from '../../client/channel.ts'
@@ -36,8 +38,7 @@ interface WithHeader {
 const ATTEMPT = { timeoutMs: 20_000 }
 /** An address that has never responded is probably wrong, so it gets a shorter timeout. */
 const FIRST_CONTACT_MS = 5000
-const PAUSE_MS_MIN = 50
-const PAUSE_MS_MAX = 1000
+const BACKOFF = { baseMs: 50, maxMs: 1000 }
 
 const TRANSIENT: readonly EtcdReason[] = ['tooManyRequests', 'deadlineExceeded', 'canceled']
 
@@ -123,7 +124,7 @@ export class Side {
         this.#isAway = true
         report({ type: 'away', side: this.name, reason })
       }
-      await this.pause(Math.min(PAUSE_MS_MIN * 2 ** attempt, PAUSE_MS_MAX))
+      await this.pause(backoffMs(attempt + 1, { ...BACKOFF, prng: systemPrng() }))
     }
   }
 
