@@ -205,6 +205,15 @@ spec:
                 spec.bootstrap is read once, and this cluster has already started: to start from other data, create a
                 new RaftCluster
             - rule: >-
+                !has(oldSelf.status) || !has(oldSelf.status.bootstrap) || !has(oldSelf.status.restore)
+                || has(oldSelf.status.clusterId) || has(oldSelf.spec.bootstrap)
+                || (has(self.spec.backup) && has(self.spec.backup.archive)
+                && has(self.spec.backup.archive.restoreOnCreate) && self.spec.backup.archive.restoreOnCreate)
+              fieldPath: .spec.backup
+              message: >-
+                the cluster is being restored from its archive: keep spec.backup.archive.restoreOnCreate until it has
+                formed, or delete the RaftCluster
+            - rule: >-
                 !has(oldSelf.status) || !has(oldSelf.status.clusterId)
                 || (has(self.spec.clusterDomain) == has(oldSelf.spec.clusterDomain)
                 && (!has(self.spec.clusterDomain) || self.spec.clusterDomain == oldSelf.spec.clusterDomain))
@@ -1825,6 +1834,12 @@ spec:
                             How long a change may wait for its upload, in ms, s, m or h, from 50ms. A longer interval
                             saves requests, but a disaster loses more. More than a minute acts as a minute. Defaults to
                             1s.
+                        restoreOnCreate:
+                          type: boolean
+                          description: >-
+                            If true, a new cluster continues from the archive that an earlier cluster of this name and
+                            namespace has left at this location, and starts empty only if there is none. It has no effect
+                            once the cluster has formed, or with spec.bootstrap. It requires version 0.6.0.
                         encryptionKeySecretRef: &archive-key
                           # +typeName: KeySecretRef
                           type: object
@@ -1929,7 +1944,7 @@ spec:
                               description: A time in RFC 3339, a revision, or latest.
                               x-kubernetes-validations:
                                 - rule: >-
-                                    type(self) == int ? self > 0 : self.matches(r'^(latest|[1-9]\d{0,14}|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d))$')
+                                    type(self) == int ? self > 0 : self.matches(r'^(latest|[1-9]\d{0,15}|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d))$')
                                   message: must be a time with its zone such as 2027-01-31T14:05:00Z, a revision, or latest
                             timeline:
                               type: string
@@ -1954,6 +1969,11 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[0-9a-fA-F]{64}$')
                               message: spec.bootstrap.restore.sha256 must be the 64 hex digits that sha256sum prints, without the file name
+                        exactRevision:
+                          type: boolean
+                          description: >-
+                            If true, the cluster continues from the restored revision, and so repeats later fencing tokens.
+                            By default, the revision is raised above all of them.
                     adopt:
                       type: object
                       description: >-
@@ -2335,7 +2355,7 @@ spec:
                   # +typeName: RestoreStatus
                   # +alwaysSet: [phase, message, startedAt]
                   type: object
-                  description: The progress of spec.bootstrap.restore.
+                  description: The progress of spec.bootstrap.restore or spec.backup.archive.restoreOnCreate.
                   properties:
                     phase:
                       type: string
@@ -2374,6 +2394,13 @@ spec:
                       type: integer
                       format: int64
                       description: The revision of the data in the file.
+                    time:
+                      type: string
+                      description: The time of the last change that was restored from an archive.
+                    bumpRevision:
+                      type: integer
+                      format: int64
+                      description: The amount added to the revision for a version that does not raise it by itself.
                 survivors:
                   type: array
                   maxItems: 16
@@ -2531,6 +2558,23 @@ spec:
                       type: integer
                       format: int64
                       description: The size of the timeline.
+                    otherHistories:
+                      type: array
+                      maxItems: 4
+                      x-kubernetes-list-type: atomic
+                      description: The newest timelines with data that this cluster does not continue.
+                      items:
+                        # +alwaysSet: [timeline, to]
+                        type: object
+                        properties:
+                          timeline:
+                            type: string
+                            description: The name of the timeline.
+                          to:
+                            # +alwaysSet: [revision, time]
+                            type: object
+                            description: The end of the timeline.
+                            properties: *archive-point
                 lastBackup:
                   # +typeName: LastBackup
                   # +alwaysSet: [name, completionTime, revision, sizeBytes, verified, url]

@@ -55,6 +55,8 @@ export const BACKUP_FAILURES = {
   POINT_UNAVAILABLE: false,
   /** Several timelines contain the point, or the cluster's clock passed it more than once. */
   POINT_AMBIGUOUS: false,
+  /** `--if-abandoned` found that a cluster still writes to the archive. */
+  ARCHIVE_IN_USE: false,
   /** No member delivered a snapshot, or the cluster has no quorum. */
   CLUSTER_UNREACHABLE: true,
   /** The members reject the certificate or the user. */

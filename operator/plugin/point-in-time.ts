@@ -4,9 +4,10 @@
 import type { ArchivePoint } from '../../lib/contracts/archive-report.ts'
 import { defined } from '../../lib/defined.ts'
 import { isLatest, parsePointInTime, POINT_FORMS, showTime } from '../../lib/point-in-time.ts'
-import { archiveFolder, locationOf } from '../src/api/archive.ts'
+import { archiveFolder, hasStartedEmpty, locationOf } from '../src/api/archive.ts'
 import type { ArchiveStatus, PointInTimeSpec, RestoreSpec } from '../src/api/crd-types.gen.ts'
 import type { KubeObject } from '../src/api/kube-object.ts'
+import type { RaftCluster } from '../src/api/raft-cluster.ts'
 import { clusterOf } from './cluster.ts'
 import { Failure } from './failure.ts'
 import type { Flag, Flags } from './flags.ts'
@@ -70,18 +71,41 @@ export function archiveOf(
   const remedy = `name an archive that it has left with --from s3://BUCKET/[PREFIX/]NAMESPACE/${name}/archive`
   if (object === undefined)
     throw new Failure('notFound', `there is no RaftCluster ${name}: ${remedy}`)
-  const { metadata, spec, status } = clusterOf(object)
+  const cluster = clusterOf(object)
+  const { metadata, spec, status } = cluster
   if (spec.backup?.archive === undefined) {
     throw new Failure('refused', `${name} has no spec.backup.archive: ${remedy}`)
   }
   if (point.timeline === undefined && status.archive !== undefined)
     refuseMissing(point, status.archive)
   const { encryptionKeySecretRef } = spec.backup.archive
+  const timeline =
+    point.timeline ?? (point.to === 'latest' ? latestTimelineOf(cluster) : status.archive?.timeline)
   return defined({
     location: locationOf(spec.backup),
     object: archiveFolder(metadata),
-    pointInTime: defined({ timeline: status.archive?.timeline, encryptionKeySecretRef, ...point }),
+    pointInTime: defined({ timeline, encryptionKeySecretRef, ...point }),
   })
+}
+
+export function otherHistoriesOf({ status }: RaftCluster): string | undefined {
+  const others = status.archive?.otherHistories
+  return others?.map(({ timeline, to }) => `${timeline} ends at ${show(to)}`).join(', ')
+}
+
+/** A cluster that was recreated by mistake must not pass its own history off as the lost one. */
+function latestTimelineOf(cluster: RaftCluster): string | undefined {
+  const { timeline, window, otherHistories = [] } = cluster.status.archive ?? {}
+  if (!hasStartedEmpty(cluster)) return timeline
+  const revision = window?.to.revision ?? 1
+  if (otherHistories.some(({ to }) => to.revision > revision)) {
+    throw new Failure(
+      'refused',
+      `${cluster.metadata.name} started empty beside an earlier history, so choose one with --timeline: its own, ${timeline}, is at revision ${revision}, and ${otherHistoriesOf(cluster)}`,
+    )
+  }
+  // An older archiver reports no other history. Without a timeline, the restore's check finds it.
+  return revision > 1 ? timeline : undefined
 }
 
 /** The status lags, so a point after the end of its window is left to the restore's check. */

@@ -16,7 +16,7 @@ test('daily restores of new and old backups repeat no revision, and stay safe fo
   for (let day = 1; day <= 36_500; day++) {
     const nowMs = NOW_MS + day * DAY_MS
     const revision = raised({ ...backups.at(day % 3 === 0 ? day / 3 : -1)!, nowMs })
-    if (revision <= highest) expect.fail(`day ${day} begins at ${revision}, after ${highest}`)
+    if (revision <= highest) throw new Error(`day ${day} begins at ${revision}, after ${highest}`)
     backups.push({ revision: revision + 100, timeMs: nowMs + 1000 })
     highest = revision + DAY_MS * WRITES_PER_MS
   }

@@ -260,6 +260,17 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
     expect((await change(name, patch)).status).toBe(expected)
   })
 
+  test('keeps restoreOnCreate only while it is being restored', async () => {
+    const name = `rebuilt-${(count += 1)}`
+    const backup = { pvc: { claimName: 'backups' }, archive: { restoreOnCreate: true } }
+    await create(resource({ backup }, name))
+    const restoring = { bootstrap: { replicas: 1 }, restore: { phase: 'Restoring' } }
+    await setStatus(name, restoring)
+    expect((await change(name, { backup: null })).status).toBe(422)
+    await setStatus(name, { ...restoring, clusterId: '0123456789abcdef' })
+    expect((await change(name, { backup: null })).status).toBe(200)
+  })
+
   test.each(DAY_TWO_SCENES)('accepts everything that the plan of %s writes', async (scene) => {
     const text = readFileSync(new URL(`testdata/${scene}/observed.yaml`, import.meta.url), 'utf8')
     const { status, actions } = plan(observationOf(parse(text) as Scene))

@@ -17,7 +17,7 @@ import { type Flags, OUTPUT_FLAG } from '../flags.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { placeOf, refuseStrayS3Flags, S3_FLAGS } from '../location.ts'
 import { spanOf } from '../output.ts'
-import { archiveOf, POINT_FLAGS, pointOf } from '../point-in-time.ts'
+import { archiveOf, otherHistoriesOf, POINT_FLAGS, pointOf } from '../point-in-time.ts'
 import { WAIT_FLAGS, waitFor, waitMsOf } from '../wait.ts'
 
 export const RESTORE: Command = {
@@ -43,6 +43,7 @@ export const RESTORE: Command = {
     },
     { name: 'from', value: 'FILE', help: 'from s3://BUCKET/KEY, pvc://CLAIM/PATH or a URL' },
     { name: 'sha256', value: 'HEX', help: 'reject the file unless it has this checksum' },
+    { name: 'exact-revision', help: 'do not raise the revision, and so repeat fencing tokens' },
     ...POINT_FLAGS,
     ...S3_FLAGS,
     { name: 'like', value: 'CLUSTER', help: 'copy the spec of this RaftCluster' },
@@ -71,7 +72,7 @@ async function run(invocation: Invocation): Promise<number> {
   const { api, name, flags, output } = invocation
   if (name === undefined) throw new Failure('usage', 'restore needs a name for the new RaftCluster')
   const timeoutMs = waitMsOf(flags)
-  const { restore, backup } = await sourceOf(api, flags)
+  const { restore, backup, others } = await sourceOf(api, flags)
   if ((await existing(api, name)) !== undefined) {
     throw new Failure(
       'refused',
@@ -79,11 +80,12 @@ async function run(invocation: Invocation): Promise<number> {
     )
   }
   const model = await modelOf(api, flags, backup)
+  const exact = flags.isSet('exact-revision') ? { exactRevision: true } : {}
   const manifest = {
     apiVersion: apiVersionOf(RAFT_CLUSTERS),
     kind: RAFT_CLUSTERS.kind,
     metadata: { name, namespace: api.namespace },
-    spec: { ...specOf(flags, model, backup), bootstrap: { restore } },
+    spec: { ...specOf(flags, model, backup), bootstrap: { restore: { ...restore, ...exact } } },
   }
   const dryRun = flags.text('dry-run') ?? 'none'
   const isDryRun = dryRun !== 'none' && dryRun !== 'false'
@@ -94,6 +96,8 @@ async function run(invocation: Invocation): Promise<number> {
   if (restore.pointInTime !== undefined)
     output.remark(`From the archive ${restore.object}, up to ${restore.pointInTime.to}.`)
   for (const remark of remarksOn(backup, model, api.nowMs())) output.remark(remark)
+  if (flags.text('timeline') === undefined && others !== undefined)
+    output.remark(`warning: the archive has other histories, which need --timeline: ${others}`)
   const format = flags.text('output')
   if (isDryRun) {
     output.remark('Dry run: nothing was created, and the file was not read.')
@@ -124,7 +128,7 @@ async function run(invocation: Invocation): Promise<number> {
 async function sourceOf(
   api: KubeApi,
   flags: Flags,
-): Promise<{ restore: RestoreSpec; backup?: RaftBackup }> {
+): Promise<{ restore: RestoreSpec; backup?: RaftBackup; others?: string | undefined }> {
   const [named, latest, from, archive] = ['backup', 'latest', 'from', 'archive'].map((flag) =>
     flags.text(flag),
   )
@@ -139,7 +143,9 @@ async function sourceOf(
   if (pointInTime !== undefined) {
     if (from !== undefined)
       return { restore: { ...fileOf(from.replace(/\/+$/, ''), flags), pointInTime } }
-    return { restore: archiveOf(archive!, await existing(api, archive!), pointInTime) }
+    const object = await existing(api, archive!)
+    const restore = archiveOf(archive!, object, pointInTime)
+    return { restore, others: otherHistoriesOf(clusterOf(object!)) }
   }
   const checksum = defined({ sha256: flags.text('sha256')?.toLowerCase() })
   if (from !== undefined) return { restore: { ...fileOf(from, flags), ...checksum } }

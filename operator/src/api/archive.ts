@@ -1,6 +1,7 @@
 // Reads the settings of a RaftCluster's continuous archive, and names its parts.
 
-import type { ArchiveSpec, BackupLocation, BackupSpec } from './crd-types.gen.ts'
+import type { ArchiveSpec, BackupLocation, BackupSpec, RaftClusterSpec } from './crd-types.gen.ts'
+import type { RaftCluster } from './raft-cluster.ts'
 
 /** Members serve their log from this feature level on. */
 export const ARCHIVE_LEVEL = 2
@@ -14,6 +15,16 @@ const UNIT_SECONDS: Readonly<Record<string, number>> = { ms: 0.001, s: 1, m: 60,
 /** The CRD admits only a whole number with one of these units. */
 export function intervalSecondsOf({ interval = '1s' }: ArchiveSpec = {}): number {
   return Number.parseInt(interval, 10) * (UNIT_SECONDS[interval.replace(/^\d+/, '')] ?? 0)
+}
+
+/** `spec.bootstrap` is a person's choice, so it takes precedence. */
+export function restoresOnCreate({ backup, bootstrap }: RaftClusterSpec): boolean {
+  return backup?.archive?.restoreOnCreate === true && bootstrap === undefined
+}
+
+/** Any other cluster is expected to have the timeline of a predecessor in its archive. */
+export function hasStartedEmpty({ spec, status }: RaftCluster): boolean {
+  return (spec.bootstrap ?? status.restore ?? status.recovery) === undefined
 }
 
 export function archiverName(cluster: string): string {

@@ -36,7 +36,7 @@ export function backupHealth({ clusterId, backups, schedules }: BackupsOfCluster
     ({ status }) => status.clusterId === undefined || status.clusterId === clusterId,
   )
   const good = own.find(isGood)
-  const finding = findingOf(own, schedules)
+  const finding = findingOf(own, schedules) ?? withoutOwn(newestFirst(backups).find(isGood))
   if (good === undefined) return { finding }
   const { completionTime = '', revision = 0, sizeBytes = 0, verified, url = '' } = good.status
   const { name } = good.metadata
@@ -63,7 +63,7 @@ export function newestOutcome(backups: readonly RaftBackup[]): BackupFinding | u
 function findingOf(
   backups: readonly RaftBackup[],
   schedules: readonly RaftBackupSchedule[],
-): BackupFinding {
+): BackupFinding | undefined {
   for (const { metadata, status } of schedules) {
     const healthy = status.conditions?.find(({ type }) => type === 'Healthy')
     const reason = BACKUP_HEALTH_REASONS.find((known) => known === healthy?.reason)
@@ -81,6 +81,13 @@ function findingOf(
   if (schedules.length > 0 || backups.length > 0) {
     return { status: 'Unknown', reason: 'NoBackupYet', message: 'no backup has finished yet' }
   }
-  const message = 'no RaftBackup and no RaftBackupSchedule names this cluster'
+  return undefined
+}
+
+function withoutOwn(earlier: RaftBackup | undefined): BackupFinding {
+  const message =
+    earlier === undefined
+      ? 'no RaftBackup and no RaftBackupSchedule names this cluster'
+      : `this cluster has no backup and no RaftBackupSchedule: RaftBackup ${earlier.metadata.name} holds revision ${earlier.status.revision} of an earlier cluster with this name, ${earlier.status.clusterId}`
   return { status: 'Unknown', reason: 'NotConfigured', message }
 }

@@ -196,6 +196,7 @@ export const CONDITION_REASONS = {
     'ArchiveFailing',
     'ArchiveGap',
     'ClockSkew',
+    'ArchiveForked',
   ],
   Degraded: [
     'AsExpected',

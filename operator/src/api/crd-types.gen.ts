@@ -653,6 +653,8 @@ export type ArchiveSpec = {
   readonly retention?: string
   /** How long a change may wait for its upload, in ms, s, m or h, from 50ms. A longer interval saves requests, but a disaster loses more. More than a minute acts as a minute. Defaults to 1s. */
   readonly interval?: string
+  /** If true, a new cluster continues from the archive that an earlier cluster of this name and namespace has left at this location, and starts empty only if there is none. It has no effect once the cluster has formed, or with spec.bootstrap. It requires version 0.6.0. */
+  readonly restoreOnCreate?: boolean
   /** A Secret with the archive's encryption keys. The first key encrypts, and all keys decrypt. */
   readonly encryptionKeySecretRef?: KeySecretRef
   /** The resources of the archiver's container. By default it requests 50m of CPU and 128Mi of memory, and may use 256Mi more memory than a member, which an undo from the archive needs. */
@@ -705,6 +707,8 @@ export type RestoreSpec = {
   readonly url?: string
   /** The checksum that the file must have. */
   readonly sha256?: string
+  /** If true, the cluster continues from the restored revision, and so repeats later fencing tokens. By default, the revision is raised above all of them. */
+  readonly exactRevision?: boolean
 }
 
 export type BootstrapSpec = {
@@ -1056,6 +1060,10 @@ export type RestoreStatus = {
   readonly sizeBytes?: number
   /** The revision of the data in the file. */
   readonly revision?: number
+  /** The time of the last change that was restored from an archive. */
+  readonly time?: string
+  /** The amount added to the revision for a version that does not raise it by itself. */
+  readonly bumpRevision?: number
 }
 
 export type SurvivorStatus = {
@@ -1156,6 +1164,18 @@ export type ArchiveStatus = {
   readonly clockSkewSeconds?: number
   /** The size of the timeline. */
   readonly sizeBytes?: number
+  /** The newest timelines with data that this cluster does not continue. */
+  readonly otherHistories?: ReadonlyArray<{
+    /** The name of the timeline. */
+    readonly timeline: string
+    /** The end of the timeline. */
+    readonly to: {
+      /** The revision of the store. */
+      readonly revision: number
+      /** The cluster's time, in RFC 3339. */
+      readonly time: string
+    }
+  }>
 }
 
 export type LastBackup = {
@@ -1297,7 +1317,7 @@ export type RaftClusterStatus = {
   readonly hibernatedReplicas?: number
   /** Size of the smallest volume that a member has. */
   readonly volumeSize?: string
-  /** The progress of spec.bootstrap.restore. */
+  /** The progress of spec.bootstrap.restore or spec.backup.archive.restoreOnCreate. */
   readonly restore?: RestoreStatus
   /** During a loss of quorum, the members that have data, the most up-to-date first. */
   readonly survivors?: ReadonlyArray<SurvivorStatus>

@@ -88,6 +88,7 @@ export const EVENT_REASONS = [
   'ArchiveFailing',
   'ArchiveGap',
   'ClockSkew',
+  'ArchiveForked',
   'Paused',
   'Resumed',
   'Deleting',

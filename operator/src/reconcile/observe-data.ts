@@ -14,6 +14,7 @@ import {
   isControlledBy,
   RESTORE_JOB_LABEL,
 } from '../api/labels.ts'
+import { restoresOnCreate } from '../api/archive.ts'
 import { restoreCheckName, restoreJobName, upgradeBackupName } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import {
@@ -92,7 +93,8 @@ async function observeRestore(
   context: ReadContext,
 ): Promise<RestoreObserved | undefined> {
   const { spec, status, metadata } = cluster
-  const isPending = spec.bootstrap?.restore !== undefined && status.clusterId === undefined
+  const isWanted = spec.bootstrap?.restore !== undefined || restoresOnCreate(spec)
+  const isPending = isWanted && status.clusterId === undefined
   if (!isPending && (status.restore?.phase ?? 'Completed') === 'Completed') return undefined
   const name = isPending ? spec.bootstrap?.restore?.backupRef?.name : undefined
   const backup = name === undefined ? undefined : await backupNamed(name, cluster, context)

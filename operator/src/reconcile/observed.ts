@@ -459,6 +459,8 @@ export interface Observed {
   readonly archiver?: ArchiverObserved
   readonly clients?: ClientsObserved
   readonly restore?: RestoreObserved
+  /** True if the planner has derived `spec.bootstrap.restore` from `restoreOnCreate`. */
+  readonly isRestoreImplied?: boolean
   /**
    * Set if the spec's StorageClass does not exist. It is also absent if the operator may not check.
    */

@@ -115,7 +115,7 @@ function podOf(context: ArchiverContext) {
     env: [
       ...memberEnvironment({ ...cluster, spec: { ...cluster.spec, resources } }),
       ...(storage.env ?? []),
-      ...clientFlags.map(asVariable),
+      ...[...clientFlags, ...successionFlags(context)].map(asVariable),
     ],
     ports: [{ name: 'status', containerPort: ARCHIVER_PORT, protocol: 'TCP' }],
     resources,
@@ -137,6 +137,16 @@ function podOf(context: ArchiverContext) {
     tolerations: [...tolerations, ...moves],
     ...defined({ priorityClassName: cluster.spec.scheduling.priorityClassName }),
   }
+}
+
+/** These become variables, because an older image ignores those, but refuses an unknown flag. */
+function successionFlags({ cluster, backup }: ArchiverContext): readonly string[] {
+  if (backup.archive?.restoreOnCreate !== true) return []
+  const predecessor = cluster.status.recovery?.previousClusterId
+  return [
+    '--continuable=true',
+    ...(predecessor === undefined ? [] : [`--predecessor=${predecessor}`]),
+  ]
 }
 
 /** Commands that `kubectl exec` starts inherit variables, so they reach the cluster too. */

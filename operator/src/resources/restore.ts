@@ -14,6 +14,7 @@ import {
   restoreJobName,
 } from '../api/names.ts'
 import {
+  encryptionFlags,
   type LocationAccess,
   locationAccess,
   sharingClaim,
@@ -37,10 +38,14 @@ const FINAL_EXIT_CODES = [2, 3]
 type RestoreContext = Pick<RenderContext, 'cluster' | 'options' | 'token'>
 
 /** This is a file with its checksum, or the folder of an archive with a point in it. */
-export type RestoreSource = { readonly sha256?: string; readonly pointInTime?: PointInTimeSpec } & (
-  | { readonly url: string }
-  | { readonly location: BackupLocation; readonly object: string }
-)
+export type RestoreSource = {
+  readonly sha256?: string
+  readonly pointInTime?: PointInTimeSpec
+  /** True if no person has chosen the archive, so it may be missing or still in use. */
+  readonly isImplied?: boolean
+  /** True if the Job records in the archive that this cluster continues it. */
+  readonly takesOver?: boolean
+} & ({ readonly url: string } | { readonly location: BackupLocation; readonly object: string })
 
 /** Writes to no volume of the cluster. A point in time is checked by restoring it to scratch space. */
 export function buildRestoreCheck(context: RestoreContext, source: RestoreSource): KubeObject {
@@ -48,18 +53,39 @@ export function buildRestoreCheck(context: RestoreContext, source: RestoreSource
   if (source.pointInTime === undefined)
     return job(context, source, { name, command: 'verify', args: [] })
   const args = initialMemberFlags(context, `${SCRATCH.mountPath}/check`)
-  return job(context, source, { name, command: 'restore', args })
+  const guard = source.isImplied === true ? ['--if-abandoned'] : []
+  return job(context, source, { name, command: 'restore', args: [...args, ...guard] })
 }
 
-/** The Job does not touch a volume that has data. */
-export function buildRestoreJob(context: RestoreContext, source: RestoreSource): KubeObject {
+/**
+ * The Job does not touch a volume that has data. Without `bumpRevision`, the command's default
+ * decides the revision.
+ */
+export function buildRestoreJob(
+  context: RestoreContext,
+  source: RestoreSource,
+  bumpRevision?: number,
+): KubeObject {
   const { name } = context.cluster.metadata
+  const { backup = {} } = context.cluster.spec
+  const succession = source.takesOver === true ? ['--take-over', ...encryptionFlags(backup)] : []
   return job(context, source, {
     name: restoreJobName(name),
     command: 'restore',
-    args: [...initialMemberFlags(context, DATA_DIRECTORY), '--if-blank'],
+    args: [
+      ...initialMemberFlags(context, DATA_DIRECTORY),
+      '--if-blank',
+      ...bumpFlags(bumpRevision),
+      ...succession,
+    ],
     claim: claimName(name, 0),
   })
+}
+
+/** Every version knows these flags, and takes an amount only together with a compaction. */
+function bumpFlags(amount: number | undefined): readonly string[] {
+  if (amount === undefined) return []
+  return [`--bump-revision=${amount}`, ...(amount > 0 ? ['--mark-compacted'] : [])]
 }
 
 function initialMemberFlags(
@@ -133,10 +159,12 @@ function job(context: RestoreContext, source: RestoreSource, task: Task): KubeOb
  */
 function podOf(context: RestoreContext, source: RestoreSource, { command, args, claim }: Task) {
   const { cluster } = context
+  // The claim of an implied archive may be new, and a read-only mount cannot format its volume.
+  const readOnly = source.isImplied !== true && source.takesOver !== true
   const storage: LocationAccess =
     'url' in source
       ? { args: [literal(source.url)], volumes: [], volumeMounts: [] }
-      : locationAccess(source.location, source.object, { readOnly: true })
+      : locationAccess(source.location, source.object, { readOnly })
   const access = withArchiveKey(storage, source.pointInTime?.encryptionKeySecretRef)
   const tool = source.pointInTime === undefined ? 'backup' : 'archive'
   const claims = claim === undefined ? [] : [claim]

@@ -138,6 +138,7 @@ function needsJobQueue(): boolean {
   const files = [
     'application.test.ts',
     'sidecar.nightly.test.ts',
+    'rebuild.nightly.test.ts',
     'client-scaling.nightly.test.ts',
     'client-rollout.nightly.test.ts',
     'client-status.nightly.test.ts',

@@ -17,6 +17,7 @@ export const SHARING_SCENARIOS = [
   'chat',
   'backups',
   'archive',
+  'rebuild',
   'platforms',
   'bootstrap',
   'deletion',

@@ -16,6 +16,7 @@ export const RESTORED_ID = '5e57012ed0000001'
 const FILE = { location: 'https://example.org/demo.snap', sizeBytes: 4096, sha256: 'a'.repeat(64) }
 const SOURCE = { ...FILE, clusterId: '0123456789abcdef', raftIndex: 9, raftTerm: 2, revision: 7 }
 const STATE = { ...SOURCE, keyCount: 3, hash: '00c0ffee', featureLevel: 1, authEnabled: false }
+const POINT = { ...STATE, timeline: '0123456789abcdef-1', time: '2026-01-01T00:00:00.000Z' }
 
 interface Claim {
   readonly spec: {
@@ -36,6 +37,12 @@ export class SimData {
   /** True if the API server allows claims to expand. */
   isExpandable = true
   isFileDamaged = false
+  /** This replaces the result of a restore's check. */
+  checkResult: BackupMessage | undefined
+  /** False plays an image before 0.6.0. */
+  raisesRevision = true
+  /** The last command line of each Job. */
+  readonly commands = new Map<string, string>()
   backupsFail = false
   /** The number of times that a volume was restored from the file. */
   restoredCount = 0
@@ -111,6 +118,8 @@ export class SimData {
       this.#store.create(pod, { apiVersion: 'v1', kind: 'Pod', metadata, spec: {} })
       return
     }
+    const { template } = job['spec'] as { template: { spec: { containers: { args: string[] }[] } } }
+    this.commands.set(name, template.spec.containers[0]!.args.join(' '))
     const result = this.#resultOf(name)
     if (result === undefined) return
     const isFailed = result.result === 'failed'
@@ -131,7 +140,15 @@ export class SimData {
       const cause = { detail: 'the file is damaged', cure: 'take another backup', retryable: false }
       return { result: 'failed', code: 'BACKUP_DAMAGED', ...cause }
     }
-    if (job.endsWith('-check')) return { result: 'verified', ...STATE, durationMs: 1 }
+    const isArchive = this.commands.get(job)!.startsWith('archive')
+    const revision = this.raisesRevision ? 2e14 : STATE.revision
+    const made = { clusterId: RESTORED_ID, memberId: '', revision, durationMs: 1 }
+    const restored = { result: 'restored', ...made, source: isArchive ? POINT : STATE } as const
+    if (job.endsWith('-check')) {
+      const raises = this.raisesRevision && ({ raisesRevision: true } as const)
+      const verified = { result: 'verified', ...STATE, ...raises, durationMs: 1 } as const
+      return this.checkResult ?? (isArchive ? restored : verified)
+    }
     const isBound = this.#kubernetes
       .claims()
       .some((claim) => (claim as unknown as Claim).status?.phase === 'Bound')
@@ -141,8 +158,7 @@ export class SimData {
     if (clusterId !== undefined) return { result: 'skipped', reason: 'HasData', clusterId }
     Object.assign(volume, { isRestored: true, clusterId: RESTORED_ID })
     this.restoredCount += 1
-    const made = { clusterId: RESTORED_ID, memberId: '', revision: STATE.revision }
-    return { result: 'restored', ...made, source: STATE, durationMs: 1 }
+    return restored
   }
 }
 

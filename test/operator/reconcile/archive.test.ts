@@ -146,6 +146,11 @@ test('a moving window changes the status only on every third reconcile', async (
 test.each<[string, Partial<ArchiveReport>, string]>([
   ['ArchiveLate', { lagSeconds: 40, failures: [{ task: 'log', ...FULL }] }, 'enlarge it'],
   ['ArchiveFailing', { failures: [{ task: 'base', ...FULL }] }, 'the volume is full'],
+  [
+    'ArchiveFailing',
+    { failures: [{ ...FULL, task: 'cleanup', code: 'POINT_AMBIGUOUS' }] },
+    'POINT_AMBIGUOUS',
+  ],
   ['ArchiveGap', { gapCount: 1, lastGap: span(5, 10) }, '(revision 5)'],
   ['ClockSkew', { clockSkewSeconds: -90 }, '90 s behind'],
 ])(
@@ -165,6 +170,28 @@ test.each<[string, Partial<ArchiveReport>, string]>([
     expect(await fixture.reconcile(2)).toMatchObject({ status: 'True' })
   },
 )
+
+test('a cluster that started empty beside an archive with data says so', async () => {
+  const fixture = await ArchiveFixture.running()
+  const otherHistories = [{ timeline: 'fedcba9876543210-1', to: point(101) }]
+  fixture.report = { ...REPORT, otherHistories }
+  expect(await fixture.reconcile(6)).toMatchObject({
+    message: expect.stringMatching(/revision 101 .*--timeline fedcba9876543210-1/),
+    events: ['ArchiveForked'],
+  })
+  expect(fixture.status).toMatchObject({ problem: 'ArchiveForked', archive: { otherHistories } })
+})
+
+test('only restoreOnCreate tells the archiver of a recovery', async () => {
+  const fixture = await ArchiveFixture.running()
+  const recovery = { requestId: 'a', phase: 'Completed', message: '', startedAt: NOW } as const
+  fixture.status = { ...fixture.status, recovery: { ...recovery, previousClusterId: 'c1' } }
+  expect((await fixture.reconcile(1)).actions).not.toContain(UPDATE)
+  await fixture.reconcile(1, {
+    edit: { backup: { ...VOLUME, archive: { restoreOnCreate: true } } },
+  })
+  expect(JSON.stringify(fixture.pod)).toMatch(/RAFTBASE_CONTINUABLE.*PREDECESSOR","value":"c1"/)
+})
 
 test('an archive that has lost everything has a gap, and is not starting', async () => {
   const fixture = await ArchiveFixture.running()

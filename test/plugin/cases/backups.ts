@@ -72,7 +72,14 @@ export function backupCases(scene: Scene): void {
       time: `2020-01-0${day}T00:00:00.000Z`,
     }))
     const timeline = '0123456789abcdef-1'
-    const archive = { url: 'pvc://backups/a', timeline, earliest, lastGap: { from, to } }
+    const otherHistories = [{ timeline: 'fedcba9876543210-1', to }]
+    const archive = {
+      url: 'pvc://backups/a',
+      timeline,
+      otherHistories,
+      earliest,
+      lastGap: { from, to },
+    }
     await scene.must('PATCH', `${pathOf('archived', 'raftclusters')}/demo/status`, {
       status: { archive },
     })
@@ -85,7 +92,11 @@ export function backupCases(scene: Scene): void {
         pointInTime: { to: '2020-01-09T00:00:00.000Z', timeline, encryptionKeySecretRef },
       },
     )
+    const chosen = `${command} latest --timeline ${timeline} --exact-revision`
+    expect(await scene.plugin.must(chosen)).toContain('exactRevision: true')
     for (const [point, message] of [
+      ['latest', 'started empty beside an earlier history'],
+      ['9', 'need --timeline: fedcba9876543210-1 ends at'],
       ['2', 'is before timeline'],
       ['2020-01-06T00:00Z', 'is in a gap'],
       ['9999-01-01T00:00Z', 'is in the future'],

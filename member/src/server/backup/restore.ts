@@ -33,6 +33,8 @@ interface Loading {
   /** This is called only once the directory is found blank. */
   readonly load: () => Promise<LoadedBackup>
   readonly progress: Progress
+  /** The directory counts as restored only if this succeeds. It gets the new cluster's ID. */
+  readonly beforeComplete?: (clusterId: string, source: BackupRestored['source']) => Promise<void>
 }
 
 export async function restoreBackup(
@@ -63,9 +65,13 @@ export async function restoreInto(
       return snapshot
     },
   }
-  const restoring = withLayout(target, (beforeComplete) =>
-    restoreDirectory({ ...options, beforeComplete }),
-  )
+  const restoring = withLayout(target, (guard) => {
+    const beforeComplete = async (clusterId: string): Promise<void> => {
+      await loading.beforeComplete?.(clusterId, source!)
+      await guard()
+    }
+    return restoreDirectory({ ...options, beforeComplete })
+  })
   const { identity, revision } = await restoring.catch((error: unknown) => {
     throw directoryFailure(error, directory)
   })

@@ -13,6 +13,8 @@ const IMAGE_DATA_DIR = { field: 'RAFTBASE_DATA_DIR', value: '/data' }
 /** A command that runs in an instance's container inherits these from the program. */
 const OF_INSTANCE =
   /^RAFTBASE_(DISCOVER|SECRET|VOTERS|CREATE|VOTE|LISTEN_(HOST|METRICS_URLS)|DATA_DIR|STANDALONE)$/
+/** A command that runs in the archiver's pod inherits these from the operator. */
+const OF_ARCHIVER = /^RAFTBASE_(CONTINUABLE|PREDECESSOR)$/
 
 /** True if the environment is that of a program which uses discovery. */
 export function isInInstance(environment: Readonly<Record<string, string | undefined>>): boolean {
@@ -30,7 +32,7 @@ export function describeIgnoredVariables(
       return false
     if (field === IMAGE_DATA_DIR.field && value === IMAGE_DATA_DIR.value) return false
     if (isInInstance(environment) && OF_INSTANCE.test(field)) return false
-    return !isForeignVariable(capitals)
+    return !OF_ARCHIVER.test(field) && !isForeignVariable(capitals)
   })
   if (ignored.length === 0) return []
   const described = ignored.toSorted().map((field) => `${field}${hintFor(field, command, read)}`)

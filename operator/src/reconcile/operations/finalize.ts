@@ -73,7 +73,7 @@ function isProven(
  */
 function isFirstRelease({ cluster, observed }: Facts, { releases }: Versions): boolean {
   const { spec, status } = cluster
-  if (releases === undefined || spec.bootstrap !== undefined) return false
+  if (releases === undefined || (spec.bootstrap ?? status.restore) !== undefined) return false
   const age = secondsSince(observed, status.bootstrap?.completedAt ?? '')
   const isYoung = age < spec.update.progressDeadlineSeconds
   return isYoung && isSameJson(releases.wanted, releases.proven)

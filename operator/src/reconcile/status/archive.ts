@@ -7,7 +7,13 @@ import type {
   ArchiveSpan,
 } from '../../../../lib/contracts/archive-report.ts'
 import { defined } from '../../../../lib/defined.ts'
-import { ARCHIVE_LEVEL, archiveFolder, archiverName, intervalSecondsOf } from '../../api/archive.ts'
+import {
+  ARCHIVE_LEVEL,
+  archiveFolder,
+  archiverName,
+  hasStartedEmpty,
+  intervalSecondsOf,
+} from '../../api/archive.ts'
 import type { ArchiveStatus, BackupSpec, RaftClusterStatus } from '../../api/crd-types.gen.ts'
 import { urlIn } from '../../api/backup.ts'
 import { CONDITION_REASONS, conditionOf, type FindingOf } from '../../api/conditions.ts'
@@ -27,6 +33,7 @@ const LATE_SECONDS = 30
 /** A new pod has this long to give its first report. */
 const SILENT_SECONDS_MAX = 60
 const SKEW_SECONDS_MAX = 5
+const HISTORIES_MAX = 4
 
 type Finding = FindingOf<typeof type>
 
@@ -94,6 +101,9 @@ function contentsOf(report: ArchiveReport): Partial<ArchiveStatus> {
     lastGap: lastGap && spanOf(lastGap),
     clockSkewSeconds: Math.round(report.clockSkewSeconds) || 0,
     sizeBytes,
+    otherHistories: report.otherHistories
+      ?.slice(-HISTORIES_MAX)
+      .map((one) => ({ timeline: one.timeline, to: pointOf(one.to) })),
   })
 }
 
@@ -214,6 +224,7 @@ function assessReport(report: ArchiveReport, cluster: RaftCluster): Finding {
     )
   }
   const failure = failures.find(({ task }) => task !== 'log')
+  if (failure?.code === 'POINT_AMBIGUOUS') return failing('ArchiveFailing', failureText(failure))
   if (failure !== undefined) {
     const what = failure.task === 'base' ? 'store a base snapshot' : 'check or clean up its files'
     return failing('ArchiveFailing', `the archiver cannot ${what}: ${failureText(failure)}`)
@@ -245,7 +256,20 @@ function assessReport(report: ArchiveReport, cluster: RaftCluster): Finding {
   }
   if (gapCount > 0 && lastGap !== undefined) return failing('ArchiveGap', gapText(lastGap))
   const message = `the archive follows the cluster in timeline ${report.timeline}`
-  return { type, status: 'True', reason: 'Archiving', message }
+  return forkFinding(report, cluster) ?? { type, status: 'True', reason: 'Archiving', message }
+}
+
+/** The condition stays True, because the cluster's own writes are being archived. */
+function forkFinding({ otherHistories }: ArchiveReport, cluster: RaftCluster): Finding | undefined {
+  const other = otherHistories?.at(-1)
+  if (other === undefined || !hasStartedEmpty(cluster)) return undefined
+  const { timeline, to } = other
+  const { name, namespace } = cluster.metadata
+  const message =
+    `this cluster lacks the data of an earlier one, which its archive has up to revision ${to.revision} (${to.time}): ` +
+    `get it back with \`kubectl raftbase restore ${name}-restored -n ${namespace} --archive ${name} --to latest --timeline ${timeline}\`, ` +
+    'or delete that timeline. With spec.backup.archive.restoreOnCreate, a new cluster continues from its archive'
+  return { type, status: 'True', reason: 'ArchiveForked', message }
 }
 
 /** A lag within the interval is intended. An idle archiver of 0.3.0 lags by three intervals. */
@@ -284,6 +308,9 @@ export function archiveEvents(
   if (is === undefined || is.status === 'Unknown' || is.reason === was?.reason) return events
   const reason = EVENT_REASONS.find((one) => one === is.reason)
   if (reason === undefined || reason === events[0]?.reason) return events
-  const { status, message } = is
-  return [...events, { type: status === 'True' ? 'Normal' : 'Warning', reason, action, message }]
+  const { message } = is
+  return [
+    ...events,
+    { type: reason === 'Archiving' ? 'Normal' : 'Warning', reason, action, message },
+  ]
 }

@@ -23,7 +23,8 @@ export function bootstrapped(model: Model): FindingOf<'Bootstrapped'> {
   if (foreignClaims.length > 0 && statefulSet === undefined) {
     const names = foreignClaims.map(({ name }) => name).join(', ')
     const instead =
-      model.cluster.spec.bootstrap?.restore === undefined
+      model.cluster.spec.bootstrap?.restore === undefined ||
+      model.observed.isRestoreImplied === true
         ? ''
         : 'remove spec.bootstrap.restore and '
     const message =

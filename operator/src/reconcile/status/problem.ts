@@ -72,6 +72,7 @@ const PROBLEMS: readonly ProblemReasons[] = [
     'ClockSkew',
   ],
   ['StorageReady', 'QuotaTooLarge'],
+  ['ArchiveHealthy', 'ArchiveForked'],
 ]
 
 /** Returns undefined if nothing needs attention. */

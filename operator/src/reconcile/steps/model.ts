@@ -16,6 +16,7 @@ import { type Renderer, rendererOf } from '../operations/renderer.ts'
 import type { Versions } from '../operations/revision.ts'
 import { hibernatedReplicasOf, STOP_CLIENTS } from '../operations/hibernate.ts'
 import { renderContextOf } from '../operations/wanted.ts'
+import { withOwnArchive } from './own-archive.ts'
 import { type Restore, restoreOf } from './restore.ts'
 
 export interface Model extends Facts {
@@ -41,7 +42,7 @@ export interface Model extends Facts {
 }
 
 export function buildModel(observed: Observed): Model {
-  const facts = gatherFacts(observed)
+  const facts = withOwnArchive(gatherFacts(observed))
   const work = workOf(facts)
   const versions = closeRollbackWindow(facts, { work, versions: versionsFor(facts, work) })
   const { cluster } = facts

@@ -4,7 +4,9 @@
 // does not touch a volume that has data.
 
 import { defined } from '../../../../lib/defined.ts'
-import { isGood } from '../../api/backup.ts'
+import { revisionRaiseOf } from '../../../../lib/revision-raise.ts'
+import { archiveFolder } from '../../api/archive.ts'
+import { isGood, urlIn } from '../../api/backup.ts'
 import type { RestoreSpec, RestoreStatus } from '../../api/crd-types.gen.ts'
 import type { KubeObject } from '../../api/kube-object.ts'
 import { APPLIED_ANNOTATION } from '../../api/labels.ts'
@@ -32,16 +34,18 @@ export interface Restore {
   readonly record: RestoreStatus | undefined
   /** True while no other object of the cluster may be created. */
   readonly isPending: boolean
+  /** True if the check of an implied restore has found nothing to restore. */
+  readonly isArchiveEmpty?: boolean
   readonly actions: readonly Action[]
 }
 
 /** The state of the restore that a reconcile has found, and its actions. */
-interface Progress extends Omit<RestoreStatus, 'startedAt'> {
+interface Progress extends Omit<RestoreStatus, 'startedAt'>, Pick<Restore, 'isArchiveEmpty'> {
   readonly actions?: readonly Action[]
 }
 
 type Checked = Required<Pick<RestoreStatus, 'source' | 'sha256' | 'sizeBytes' | 'revision'>> &
-  Pick<RestoreStatus, 'timeline'>
+  Pick<RestoreStatus, 'timeline' | 'time' | 'bumpRevision'>
 
 export function restoreOf(facts: Facts): Restore {
   const { cluster, observed, history, statefulSet } = facts
@@ -61,10 +65,10 @@ export function restoreOf(facts: Facts): Restore {
   // Volumes of another cluster keep the restore from beginning.
   if (history === 'none' && (cluster.spec.replicas === 0 || facts.foreignClaims.length > 0))
     return { record: undefined, isPending: true, actions: [] }
-  const { actions = [], message, ...progress } = seed(facts, spec)
+  const { actions = [], isArchiveEmpty = false, message, ...progress } = seed(facts, spec)
   const startedAt = before?.startedAt ?? observed.now
   const record = { ...progress, message: message.slice(0, MESSAGE_LENGTH_MAX), startedAt }
-  return { record, isPending: true, actions }
+  return { record, isPending: true, isArchiveEmpty, actions }
 }
 
 export function planRestore({
@@ -98,8 +102,9 @@ function afterStart(facts: Facts, before: RestoreStatus): RestoreStatus | undefi
   // This restore filled no volume, so the cluster has its data from elsewhere, such as an adoption.
   if (!FILLED_PHASES.has(before.phase) || before.revision === undefined) return undefined
   if (before.phase === 'Completed' || !hasFormed || !isRosterCurrent) return before
+  const lost = before.time === undefined ? '' : `, and lacks any write after ${before.time}`
   const made =
-    `the cluster was restored from revision ${before.revision} of ${before.source}`.slice(
+    `the cluster was restored from revision ${before.revision} of ${before.source}${lost}`.slice(
       0,
       MESSAGE_LENGTH_MAX,
     )
@@ -116,11 +121,19 @@ function afterStart(facts: Facts, before: RestoreStatus): RestoreStatus | undefi
 /** A validation counts only once it is latched. Until then the spec may name another file. */
 function seed(facts: Facts, spec: RestoreSpec): Progress {
   const { bootstrap, restore } = facts.cluster.status
-  const { source = '', sha256, sizeBytes = 0, revision = 0, timeline } = restore ?? {}
+  const {
+    source = '',
+    sha256,
+    sizeBytes = 0,
+    revision = 0,
+    timeline,
+    time,
+    bumpRevision,
+  } = restore ?? {}
   const checked =
     bootstrap === undefined || sha256 === undefined
       ? undefined
-      : { source, sha256, sizeBytes, revision, ...defined({ timeline }) }
+      : { source, sha256, sizeBytes, revision, ...defined({ timeline, time, bumpRevision }) }
   const file = sourceOf(facts, spec)
   if ('phase' in file) return { ...file, ...checked }
   return checked === undefined ? check(facts, file) : { ...checked, ...fill(facts, file, checked) }
@@ -131,7 +144,13 @@ function sourceOf({ cluster, observed }: Facts, spec: RestoreSpec): RestoreSourc
   const { backupRef, location = {}, object = '', url, pointInTime } = spec
   const checksum = defined({ sha256: spec.sha256?.toLowerCase() })
   if (url !== undefined) return { url, ...checksum }
-  if (backupRef === undefined) return { location, object, ...checksum, ...defined({ pointInTime }) }
+  if (backupRef === undefined)
+    return {
+      location,
+      object,
+      ...checksum,
+      ...defined({ pointInTime, isImplied: observed.isRestoreImplied }),
+    }
   const backup = observed.restore?.backup
   const named = `RaftBackup ${backupRef.name} of spec.bootstrap.restore.backupRef`
   if (backup === undefined)
@@ -158,14 +177,27 @@ function failed(message: string): Progress {
 function check(facts: Facts, file: RestoreSource): Progress {
   const job = buildRestoreCheck(contextOf(facts), file)
   const what = file.pointInTime === undefined ? 'file' : 'archive'
-  const outcome = run(facts, job, { phase: 'Checking', doing: `reads the ${what} and checks it` })
+  const doing =
+    file.isImplied === true
+      ? 'looks for the archive of an earlier cluster, and checks it once nothing writes to it'
+      : `reads the ${what} and checks it`
+  const outcome = run(facts, job, { phase: 'Checking', doing })
   if ('phase' in outcome) return outcome
+  if (outcome.result === 'absent') {
+    const message = `the restore had begun, but ${outcome.location} has no archive now: correct spec.backup, or delete this cluster and its volume`
+    return { ...failed(message), isArchiveEmpty: true }
+  }
   if (outcome.result !== 'verified' && outcome.result !== 'restored')
     return failed(`Job ${job.metadata.name} says ${outcome.result}`)
   const found = outcome.result === 'restored' ? outcome.source : outcome
   const unfitReason = whyUnfit(facts, found)
   if (unfitReason !== undefined) return failed(unfitReason)
-  const { location, sha256, sizeBytes, revision, timeline } = found
+  const { location, sha256, sizeBytes, revision, timeline, time } = found
+  const raisesItself =
+    outcome.result === 'restored' ? outcome.revision > revision : outcome.raisesRevision === true
+  const nowMs = Date.parse(facts.observed.now)
+  const amount = isExact(facts) ? 0 : revisionRaiseOf({ revision, nowMs })
+  const bumpRevision = raisesItself ? undefined : amount
   const source = location.slice(0, SOURCE_LENGTH_MAX)
   return {
     phase: 'Restoring',
@@ -174,8 +206,12 @@ function check(facts: Facts, file: RestoreSource): Progress {
     sha256,
     sizeBytes,
     revision,
-    ...defined({ timeline }),
+    ...defined({ timeline, time, bumpRevision }),
   }
+}
+
+function isExact({ cluster }: Facts): boolean {
+  return cluster.spec.bootstrap?.restore?.exactRevision === true
 }
 
 /** Returns why a valid backup cannot become the cluster that the spec describes. */
@@ -192,7 +228,8 @@ function whyUnfit(
   return 'the file comes from a cluster with users, which would not let the operator add members: set spec.auth, with the password that root had then'
 }
 
-function fill(facts: Facts, file: RestoreSource, { sha256, timeline }: Checked): Progress {
+function fill(facts: Facts, file: RestoreSource, checked: Checked): Progress {
+  const { sha256, timeline, bumpRevision } = checked
   const context = contextOf(facts)
   const claim = facts.observed.claims.find(({ ordinal }) => ordinal === 0)
   if (claim === undefined) {
@@ -225,13 +262,30 @@ function fill(facts: Facts, file: RestoreSource, { sha256, timeline }: Checked):
   }
   // A timeline that has appeared since the check must not make the point ambiguous.
   const pointInTime = file.pointInTime && { ...defined({ timeline }), ...file.pointInTime }
-  const job = buildRestoreJob(context, { ...file, sha256, ...defined({ pointInTime }) })
+  // An older operator has latched no time, and an older image needs a bump and knows no successors.
+  const takesOver =
+    checked.time !== undefined && bumpRevision === undefined && isOwnArchive(facts, file)
+  const pinned = { ...file, sha256, takesOver, ...defined({ pointInTime }) }
+  const job = buildRestoreJob(context, pinned, isExact(facts) ? 0 : bumpRevision)
   const outcome = run(facts, job, { phase: 'Restoring', doing: `writes the data to ${claim.name}` })
   if ('phase' in outcome) return outcome
   // The latest point of an archive that is still being written has moved since the check.
   const hasMoved = file.pointInTime !== undefined && outcome.result === 'restored'
   const message = 'the first member starts on the restored data'
-  return { phase: 'Starting', message, ...(hasMoved ? { revision: outcome.source.revision } : {}) }
+  const { revision, time } = hasMoved ? outcome.source : {}
+  return { phase: 'Starting', message, ...defined({ revision, time }) }
+}
+
+/** True if the cluster will write to the archive that it restores, with the same credentials. */
+function isOwnArchive({ cluster: { spec, metadata } }: Facts, file: RestoreSource): boolean {
+  const { backup } = spec
+  if (backup?.archive === undefined || 'url' in file) return false
+  const { s3 } = file.location
+  return (
+    urlIn(file.location, file.object) === urlIn(backup, archiveFolder(metadata)) &&
+    s3?.endpoint === backup.s3?.endpoint &&
+    s3?.credentialsSecretRef?.name === backup.s3?.credentialsSecretRef?.name
+  )
 }
 
 function contextOf({ cluster, observed, token }: Facts) {
@@ -243,10 +297,11 @@ function contextOf({ cluster, observed, token }: Facts) {
  * spec is recreated.
  */
 function run(
-  { cluster, observed }: Facts,
+  facts: Facts,
   object: KubeObject,
   { phase, doing }: { readonly phase: RestoreStatus['phase']; readonly doing: string },
 ): JobResult | Progress {
+  const { cluster, observed } = facts
   const { name, annotations } = object.metadata
   const job = observed.restore?.jobs.find((one) => one.name === name)
   const inProgress = { phase, message: `Job ${name} ${doing}` }
@@ -270,7 +325,8 @@ function run(
   if (job.refusal !== undefined) {
     return { phase, message: `Kubernetes refused the pod of Job ${name}: ${job.refusal}` }
   }
-  const why = result === undefined ? problem : `${result.detail} (${result.code}): ${result.cure}`
+  const why =
+    result === undefined ? problem : `${result.detail} (${result.code}): ${remedyOf(facts, result)}`
   if (state === 'Active')
     return why === undefined ? inProgress : { phase, message: `${inProgress.message}: ${why}` }
   const isArchive = cluster.spec.bootstrap?.restore?.pointInTime !== undefined
@@ -280,4 +336,20 @@ function run(
   return failed(
     `Job ${name} failed: ${cause}. It is tried again after ${RESTORE_RETRY_SECONDS} s, or when it is deleted`,
   )
+}
+
+/** The command's remedies name its flags, which the user of a RaftCluster cannot give. */
+function remedyOf(
+  { cluster, observed }: Facts,
+  { code, detail, cure }: Extract<JobResult, { result: 'failed' }>,
+): string {
+  if (observed.isRestoreImplied !== true) {
+    return cure.replace(/(?<= )--?timeline\b/, 'spec.bootstrap.restore.pointInTime.timeline')
+  }
+  if (code === 'CONFIG_INVALID' && detail.includes('-if-abandoned')) {
+    return 'spec.backup.archive.restoreOnCreate needs spec.version 0.6.0 or later'
+  }
+  if (code !== 'POINT_AMBIGUOUS' && code !== 'POINT_UNAVAILABLE') return cure
+  const { object } = cluster.spec.bootstrap?.restore ?? {}
+  return `choose in spec.bootstrap.restore, with the location of spec.backup, the object ${object}, pointInTime.to and pointInTime.timeline`
 }

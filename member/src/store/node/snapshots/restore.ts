@@ -169,7 +169,7 @@ export interface RestoreOptions {
   /** Reads the snapshot where `file` is not on this disk. */
   readonly load?: () => Promise<LoadedSnapshot>
   /** Runs under the lock, as the last step before the directory counts as restored. */
-  readonly beforeComplete?: () => Promise<void>
+  readonly beforeComplete?: (clusterId: string) => Promise<void>
 }
 
 export interface RestoredMember {
@@ -262,7 +262,7 @@ async function write(
     const snapshots = await SnapshotStore.open({ fs, directory: snapshotPath, clusterId })
     const capture = machine.capture()
     await snapshots.save({ clusterId, meta: capture.meta }, capture.chunks({ reusesMemory: true }))
-    await options.beforeComplete?.()
+    await options.beforeComplete?.(clusterId)
     await completeRestore(fs, directory)
   } catch (error) {
     if (hasCode(error, 'NO_SPACE')) {

@@ -3,19 +3,21 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ArchiveSpan } from '../../../../../lib/contracts/archive-report.ts'
 import type { BackupRestored, RestoreSkipped } from '../../../../../lib/contracts/backup-result.ts'
-import { systemClock } from '../../../../../lib/clock.ts'
+import { systemClock, systemTimers } from '../../../../../lib/clock.ts'
 import { isLatest, parsePointInTime } from '../../../../../lib/point-in-time.ts'
+import { hasEnded, parentOf } from '../../../server/archive/ancestry.ts'
 import { isBase, sizeOf, type Timeline, toSpan } from '../../../server/archive/catalog.ts'
 import { remainingUseMs } from '../../../server/archive/in-use.ts'
 import { listTimelines } from '../../../server/archive/listing.ts'
 import type { ReplayOptions } from '../../../server/archive/replay.ts'
 import type { RestorePoint } from '../../../server/archive/restore-plan.ts'
 import { loadAsBackup } from '../../../server/archive/restore.ts'
-import { removeFiles } from '../../../server/archive/timeline-writer.ts'
+import { removeTimeline } from '../../../server/archive/timeline-writer.ts'
 import { verifyTimeline } from '../../../server/archive/verify.ts'
 import { BackupFailure } from '../../../server/backup/failure.ts'
 import { restoreBackup, type RestoreTarget } from '../../../server/backup/restore.ts'
 import { readArchiveFlags } from './flags.ts'
+import { findAbandoned, markSuccessor } from './succession.ts'
 import type { CommandFlags } from '../command-flags.ts'
 import type { Command } from '../command.ts'
 import { describeStart, readRestoreTarget } from '../snapshot/restore.ts'
@@ -27,6 +29,10 @@ const HEADINGS = ['TIMELINE', 'CLUSTER', 'FROM', 'TO', 'REVISIONS', 'STATE']
 interface TimelineStatus {
   readonly timeline: string
   readonly clusterId: string | undefined
+  /** The listed timeline from which this one was restored. */
+  readonly parent: string | undefined
+  /** True if the cluster stopped in order, so that the timeline lacks no acknowledged write. */
+  readonly hasEnded: boolean
   readonly windows: readonly ArchiveSpan[]
   /** Each gap follows a window, except for a first gap if the earliest files were lost. */
   readonly gaps: readonly (ArchiveSpan & { readonly cause: 'files missing' | 'fell behind' })[]
@@ -34,6 +40,11 @@ interface TimelineStatus {
   readonly fileCount: number
   readonly sizeBytes: number
 }
+
+type RestoreResult =
+  | BackupRestored
+  | RestoreSkipped
+  | { readonly result: 'absent'; readonly location: string }
 
 interface ArchiveStatus {
   readonly result: 'listed' | 'verified'
@@ -50,18 +61,42 @@ export function runVerify(command: Command, argv: readonly string[]): Promise<nu
 }
 
 export function runRestore(command: Command, argv: readonly string[]): Promise<number> {
-  return runStorageCommand<BackupRestored | RestoreSkipped>(command, argv, (flags) => {
+  return runStorageCommand<RestoreResult>(command, argv, (flags) => {
     const open = readArchive(flags)
     const target = readRestoreTarget(flags)
     const point = readPoint(flags, target)
-    return {
-      perform: (context) =>
-        restoreBackup(target, {
-          ...context,
-          load: async () => loadAsBackup({ ...(await open(context)), point }),
-        }),
-      describe: (result) => describeRestored(flags, target, result),
+    const isAutomatic = flags.isGiven('if-abandoned')
+    if (isAutomatic && (point.kind !== 'latest' || flags.isGiven('timeline'))) {
+      flags.refuse({ field: '-if-abandoned', reason: 'needs -to latest, and no -timeline' })
     }
+    const perform = async (context: Context): Promise<RestoreResult> => {
+      let archive = isAutomatic ? await open(context) : undefined
+      if (archive !== undefined) {
+        const { store } = archive
+        const timeline = await findAbandoned({
+          ...context,
+          store,
+          clock: systemClock,
+          timers: systemTimers,
+        })
+        if (timeline === undefined) return { result: 'absent', location: store.location }
+        archive = { ...archive, timeline }
+      }
+      return restoreBackup(target, {
+        ...context,
+        load: async () => loadAsBackup({ ...(archive ??= await open(context)), point }),
+        beforeComplete: async (clusterId, { timeline, raftIndex }) => {
+          if (!flags.isGiven('take-over')) return
+          const facts = { timeline: timeline!, clusterId, timeMs: systemClock.wallMs() }
+          // A restore of the latest point gives up no write, not even one that has arrived since.
+          await markSuccessor(
+            archive!,
+            point.kind === 'latest' ? { ...facts, index: raftIndex } : facts,
+          )
+        },
+      })
+    }
+    return { perform, describe: (result) => describeRestored(flags, target, result) }
   })
 }
 
@@ -73,16 +108,14 @@ export function runDelete(command: Command, argv: readonly string[]): Promise<nu
       perform: async (context) => {
         const { store, timeline } = await open(context)
         const found = (await listTimelines(store, timeline))[0]!
-        const { name, files, lossRecords } = found
+        const { name } = found
         const waitSeconds = Math.ceil(remainingUseMs(found, systemClock.wallMs()) / 1000)
         if (waitSeconds > 0) {
           const remedy = `if you mean this timeline, stop its archiver; it can be deleted if it gets no new file for another ${waitSeconds} s`
           throw new BackupFailure('CONFIG_INVALID', `timeline ${name} is being written`, { remedy })
         }
         context.progress.begin('deleting')
-        await store.removeLeftovers(name)
-        await store.remove(lossRecords.map((record) => record.name))
-        await removeFiles(store, files)
+        await removeTimeline(store, found)
         return { result: 'deleted', timeline: name }
       },
       describe: ({ timeline }) => `timeline ${timeline} is deleted\n`,
@@ -106,7 +139,7 @@ function runSurvey(
         const options = await open(context)
         const timelines = await listTimelines(options.store, options.timeline)
         if (result === 'verified') for (const one of timelines) await verifyTimeline(options, one)
-        return { result, timelines: timelines.map(statusOf) }
+        return { result, timelines: timelines.map((one) => statusOf(one, timelines)) }
       },
       describe: describeStatus,
     }
@@ -138,10 +171,13 @@ function readPoint(flags: CommandFlags, { members }: RestoreTarget): RestorePoin
   })
 }
 
-function statusOf({ name, windows, gaps, files }: Timeline): TimelineStatus {
+function statusOf(timeline: Timeline, all: readonly Timeline[]): TimelineStatus {
+  const { name, windows, gaps, files } = timeline
   return {
     timeline: name,
     clusterId: files.find(isBase)?.clusterId,
+    parent: parentOf(timeline, all)?.name,
+    hasEnded: hasEnded(timeline),
     windows: windows.map(toSpan),
     gaps: gaps.map((gap) => ({
       ...toSpan(gap),
@@ -167,15 +203,20 @@ function describeStatus({ result, timelines }: ArchiveStatus): string {
     ])
     return [...leading, ...following]
   })
-  return renderTable(HEADINGS, rows)
+  const notes = timelines.flatMap((one) => [
+    one.parent === undefined ? '' : `${one.timeline} continues ${one.parent}\n`,
+    one.hasEnded ? `${one.timeline} ends with an orderly stop\n` : '',
+  ])
+  return renderTable(HEADINGS, rows) + notes.join('')
 }
 
 function describeRestored(
   flags: CommandFlags,
   target: RestoreTarget,
-  result: BackupRestored | RestoreSkipped,
+  result: RestoreResult,
 ): string {
   const { directory, name } = target
+  if (result.result === 'absent') return `${result.location} has no archive: nothing was restored\n`
   if (result.result === 'skipped')
     return `${directory} has data of ${name} already: left as it is\n`
   const { source } = result

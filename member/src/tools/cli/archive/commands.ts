@@ -39,6 +39,22 @@ const RUN_SETTINGS: readonly CommandSetting[] = [
     accepted: 'a duration like 500ms or 1m, from 50ms',
   },
   {
+    name: 'continuable',
+    aliases: [],
+    isInEnvironment: true,
+    help: 'store a file at least every 10 s, so that an automatic restore needs only 30 s of silence',
+    fallback: 'false',
+    accepted: 'true or false',
+  },
+  {
+    name: 'predecessor',
+    aliases: [],
+    isInEnvironment: true,
+    help: 'the cluster from which this one was recovered; a new timeline continues its history',
+    fallback: 'none',
+    accepted: 'a cluster ID',
+  },
+  {
     name: 'status-addr',
     aliases: [],
     isInEnvironment: true,
@@ -56,6 +72,25 @@ const TO: CommandSetting = {
   accepted:
     'a revision or a time like 2027-01-31T14:05:00Z; for one member also "1h30m ago", now or latest',
 }
+
+const SUCCESSION: readonly CommandSetting[] = [
+  {
+    name: 'if-abandoned',
+    aliases: [],
+    isSwitch: true,
+    help: 'wait until no cluster writes to the archive, and succeed without changes if it is empty',
+    fallback: undefined,
+    accepted: 'no value',
+  },
+  {
+    name: 'take-over',
+    aliases: [],
+    isSwitch: true,
+    help: 'record that the new cluster continues this archive, so that latest and retention follow it',
+    fallback: undefined,
+    accepted: 'no value',
+  },
+]
 
 function timeline(help: string, fallback: string): CommandSetting {
   const accepted = 'a name that "raftbase archive status" shows'
@@ -121,9 +156,11 @@ memory of a member, and changes nothing. A gap that the archiver recorded is sho
     settings: [
       TO,
       timeline('the timeline to restore', 'the only one that has the point'),
+      ...SUCCESSION,
       ...RESTORE_SETTINGS.filter((one) => one !== SKIP_HASH_CHECK),
       KEY_FILE_SETTING,
       ...STORAGE_SETTINGS,
+      ...S3_WRITE_SETTINGS,
       ...JOB_SETTINGS,
     ],
     example: 'raftbase archive restore ./archive --to 2027-01-31T14:05:00Z --data-dir ./restored',
@@ -142,7 +179,7 @@ and writes nothing before every file that it needs is verified.`,
       ...STORAGE_SETTINGS,
     ],
     example: 'raftbase archive delete ./archive --timeline 3f9c0d27a1b84e65-1',
-    about: `Retention applies only to the timeline that is being written. Earlier ones stay until you
+    about: `Retention applies to the timeline that is being written and its ancestors. Others stay until you
 delete them. The command refuses a timeline that was written to within the last three minutes,
 or for longer if its last files came far apart.`,
     exitCodes: EXIT_CODES,

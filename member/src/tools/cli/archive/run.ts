@@ -7,7 +7,11 @@ import { defined } from '../../../../../lib/defined.ts'
 import { exitAtOnce, readyToExit } from '../../../../../lib/process/end-at-once.ts'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../../../lib/process/exit-codes.ts'
 import { createLogger } from '../../../../../lib/telemetry/logger.ts'
-import { type DurationUnit, parseDurationIn } from '../../../../../lib/config/typed-text.ts'
+import {
+  type DurationUnit,
+  parseBoolean,
+  parseDurationIn,
+} from '../../../../../lib/config/typed-text.ts'
 import { Archiver } from '../../../server/archive/archiver.ts'
 import { ClusterLog } from '../../../server/archive/cluster-log.ts'
 import { type ArchivePolicy, DEFAULT_POLICY } from '../../../server/archive/policy.ts'
@@ -48,6 +52,12 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
   const access = readClientFlags(flags)
   const policy = readPolicy(flags)
   const address = flags.read<HostPort | undefined>('status-addr', undefined, parseListenAddress)
+  const isContinuable = flags.read('continuable', false, parseBoolean)
+  const predecessors = flags.read<readonly string[]>('predecessor', [], (text) =>
+    /^[\da-f]{16}$/.test(text)
+      ? { ok: true, value: [text] }
+      : { ok: false, reason: 'is not 16 lower-case hex digits' },
+  )
   return async () => {
     const log = createLogger({ level: 'info' })
     const ended = new AbortController()
@@ -69,6 +79,8 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
       ...archive,
       ...dependencies,
       policy: await guardRetention(flags, { store: archive.store, policy, log }),
+      isContinuable,
+      predecessors,
       failsFast: address === undefined,
     })
     let server: Server | undefined
