@@ -183,3 +183,16 @@ test.skipIf(!CHROMIUM)('the console admits only its own page, and outlasts its v
   child.kill('SIGINT')
   expect((await ended).code).toBe(0)
 })
+
+test('a seat moves to a third zone unnoticed, and status says what the cluster survives', async () => {
+  const platform = new Platform()
+  const startIn = (...zones: string[]) =>
+    platform.start(zones.map((RAFTBASE_ZONE) => ({ environment: { RAFTBASE_ZONE } })))
+  await startIn('eu-1a', '"EU-1a"\r', 'eu-1b')
+  await platform.voters()
+  expect(await succeed(platform, 'status')).toMatch(/eu-1b[^]*loss of 1 member, but not of a node/)
+  const [third] = await startIn('eu-1c')
+  await platform.until('the move', async () => (await platform.voters()).includes(third!))
+  expect(await succeed(platform, 'status')).toContain('loss of 1 member, a node or a zone')
+  await platform.expectNothingNoticed()
+})
