@@ -94,6 +94,11 @@ spec:
           priority: 1
           jsonPath: .status.lastBackup.completionTime
           description: The age of the newest successful backup.
+        - name: Survives
+          type: string
+          priority: 1
+          jsonPath: .status.placement.survives
+          description: Whether the cluster survives the loss of any one Zone, Node or Member, or of None.
         - name: Message
           type: string
           priority: 1
@@ -588,7 +593,7 @@ spec:
                       default: Preferred
                       description: >-
                         How strictly members are kept on separate nodes. With Required, a member stays pending while
-                        there are fewer nodes than members.
+                        there are fewer nodes than members. Unless this is None, members also prefer separate zones.
                     topologySpreadConstraints:
                       type: array
                       maxItems: 8
@@ -1661,7 +1666,7 @@ spec:
                 selfHeal:
                   type: object
                   default: { mode: Automatic, unreachableSeconds: 600, maxReplacementsPerHour: 1 }
-                  description: What the operator does about a member that has lost its data.
+                  description: What the operator does about a member that has lost its data or its node.
                   properties:
                     mode:
                       type: string
@@ -1679,8 +1684,15 @@ spec:
                       default: 600
                       description: >-
                         How long a node must be not ready before it is considered dead, and how long it must be deleted
-                        before its local volumes are considered lost. Requires permission to read nodes (the chart's
-                        rbac.nodes).
+                        before its local volumes are considered lost. A restart of the operator begins the second wait
+                        again. Requires permission to read nodes (the chart's rbac.nodes).
+                    moveMembers:
+                      type: boolean
+                      description: >-
+                        Whether the operator moves a member whose local volume is on a cordoned node, whose volume
+                        contradicts spec.scheduling, or whose move lets the cluster survive a node or a zone. A move
+                        deletes that member's volume at once, regardless of the other fields here. It is off by default,
+                        and requires permission to read nodes. See docs/nodes.md.
                     maxReplacementsPerHour:
                       type: integer
                       format: int32
@@ -2060,6 +2072,60 @@ spec:
                   type: string
                   maxLength: 253
                   description: The first pod whose program fails, while MembersHealthy has the reason ApplicationFailing.
+                placement:
+                  # +typeName: PlacementStatus
+                  # +alwaysSet: [survives, message]
+                  type: object
+                  description: What the cluster survives, judging by where its healthy voters run.
+                  properties:
+                    survives:
+                      type: string
+                      enum: [None, Member, Node, Zone]
+                      description: The largest unit of which any one may fail without stopping the cluster.
+                    couldSurvive:
+                      type: string
+                      enum: [None, Member, Node, Zone]
+                      description: What it would survive after moving members. It is set only if that is more.
+                    message:
+                      type: string
+                      description: A human-readable explanation.
+                    zones:
+                      type: object
+                      additionalProperties:
+                        type: string
+                      description: The zone of each member, as far as it is known.
+                    lastRepair:
+                      type: object
+                      required: [volume, crowding]
+                      description: >-
+                        The last automatic move for a better placement. No other follows until the crowding has fallen.
+                      properties:
+                        volume:
+                          type: string
+                          description: The uid of the volume claim that the member had.
+                        crowding:
+                          type: integer
+                          format: int32
+                          description: 100 for each pair of voters that shared a node before, plus 1 for each that shared a zone.
+                notices:
+                  type: array
+                  x-kubernetes-list-type: atomic
+                  description: Advice about the placement, and why a move, a restart or an annotation has no effect.
+                  items:
+                    # +typeName: Notice
+                    type: object
+                    required: [reason, message]
+                    properties:
+                      reason:
+                        type: string
+                        enum: [PoorPlacement, MovePending, MoveBlocked, RestartHeld, RequestIgnored, RequestCompleted]
+                        description: The kind of notice. MovePending and RequestCompleted need no action.
+                      member:
+                        type: string
+                        description: The member that is waiting.
+                      message:
+                        type: string
+                        description: The cause and the remedy.
                 lowSpace:
                   type: array
                   x-kubernetes-list-type: atomic
@@ -2306,7 +2372,7 @@ spec:
                       type: string
                       enum:
                         [Bootstrap, Restore, Delete, ScaleUp, ScaleDown, Replace, Rollout, ResizeStorage, Hibernate, Wake, Recover]
-                      description: The type of the operation.
+                      description: The type of the operation. The move of a member is a ResizeStorage that has a volume.
                     step:
                       type: string
                       maxLength: 64
@@ -2334,7 +2400,7 @@ spec:
                     volume:
                       type: string
                       maxLength: 64
-                      description: The uid of the volume claim that the lost member had.
+                      description: The uid of the volume claim that the lost or moving member had.
                     version:
                       type: string
                       maxLength: 64

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { listFiles, readText } from './support/architecture/repository.ts'
 
-const MESSAGE = String.raw`(\b(message|msg|detail|hint|reason|cause)|String\((err|error|cause|warning)\))`
+const MESSAGE = String.raw`(\b(message|serverMessage|msg|detail|hint|reason|cause)|String\((err|error|cause|warning)\))`
 /** A sentence has a space, which a code or a reason never has. */
 const SENTENCE = String.raw`['"\x60][^'"\x60\n]* `
 const TESTS_TEXT = new RegExp(
@@ -19,11 +19,14 @@ const EDGES = {
   'lib/cron.ts': 'croner',
   'member/src/store/wal/disk.ts': 'node:sqlite',
   'member/src/server/backup/s3-errors.ts': 'S3',
+  'operator/src/kube/server-message.ts': 'the API server of Kubernetes',
 }
 
 test('only the edges to other software test the text of a message', () => {
-  const sources = listFiles().filter((path) => /^(lib|member\/src)\/.*\.ts$/.test(path))
-  expect(sources.filter((path) => TESTS_TEXT.test(readText(path)))).toEqual(Object.keys(EDGES))
+  const sources = listFiles().filter((path) => /^(lib|member\/src|operator)\/.*\.ts$/.test(path))
+  expect(sources.filter((path) => TESTS_TEXT.test(readText(path)))).toEqual(
+    Object.keys(EDGES).toSorted(),
+  )
 })
 
 test.each([

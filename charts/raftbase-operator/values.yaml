@@ -30,8 +30,8 @@ rbac:
   # permission: to remove the finalizers of RaftClusters, because deleting a namespace also deletes the operator's Role in it.
   scope: Cluster
   namespaces: []
-  # With scope Cluster, lets the operator read the nodes and volumes of unhealthy members. It can then tell a failed node from
-  # a failed member, and replace a member whose local disk was lost with its node.
+  # With scope Cluster, lets the operator read nodes and volumes. It can then report zones, move members by itself, tell a failed
+  # node from a failed member, and replace a member whose local disk was lost with its node.
   nodes: true
   # Lets the operator read and write the Secrets for spec.tls and spec.auth. It accesses them by name and never lists them.
   # Without this permission, RaftClusters that use those fields report the problem in a condition.

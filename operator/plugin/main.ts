@@ -12,6 +12,7 @@ import { BACKUP } from './commands/backup.ts'
 import { COMPACT } from './commands/compact.ts'
 import { CONSOLE } from './commands/console.ts'
 import { LOGS } from './commands/logs.ts'
+import { MOVE } from './commands/move.ts'
 import { RECOVER } from './commands/recover.ts'
 import { REPORT } from './commands/report.ts'
 import { RESTART } from './commands/restart.ts'
@@ -32,6 +33,7 @@ export const COMMANDS: readonly Command[] = [
   SHELL,
   CONSOLE,
   RESTART,
+  MOVE,
   TRANSFER_LEADER,
   COMPACT,
   BACKUP,

@@ -260,12 +260,27 @@ function registerClusterGauges(registry: Registry, sources: GaugeSources): void 
       },
     },
   )
+  registerPlacementGauge(perCluster)
   registerCertificateGauges(perCluster)
   registerArchiveGauges(perCluster)
   perCluster('cluster_out_of_date_pods', 'Pods that do not run the current template yet.', {
     read: ({ podCount, updatedCount }) =>
       podCount === undefined || updatedCount === undefined ? [] : [[[], podCount - updatedCount]],
   })
+}
+
+function registerPlacementGauge(perCluster: PerCluster): void {
+  perCluster(
+    'cluster_placement_info',
+    'Always 1. The cluster survives the loss of a Zone, a Node, a Member or None; could_survive is set if moving members would improve that.',
+    {
+      labels: ['survives', 'could_survive'],
+      read: ({ placement: { survives, couldSurvive = '' } }) =>
+        typeof survives === 'string' && typeof couldSurvive === 'string'
+          ? [[[survives, couldSurvive], 1]]
+          : [],
+    },
+  )
 }
 
 function registerCertificateGauges(perCluster: PerCluster): void {
@@ -353,6 +368,7 @@ const EXPORTED_CONDITIONS: ReadonlySet<string> = new Set([
 const VOTERS: ReadonlySet<string> = new Set(['Leader', 'Follower', 'Candidate'])
 
 interface StatusFields {
+  readonly placement: Readonly<Record<string, unknown>>
   readonly archive: Readonly<Record<string, unknown>>
   readonly phase: string | undefined
   readonly voterCount: number | undefined
@@ -378,6 +394,7 @@ function statusOf(object: KubeObject): StatusFields {
   const { phase, votingMembers, replicas, updatedReplicas, members, conditions } = status
   return {
     phase: typeof phase === 'string' ? phase : undefined,
+    placement: recordOf(status['placement']),
     archive: recordOf(status['archive']),
     operation: operationOf(recordOf(status['operation'])),
     voterCount: typeof votingMembers === 'number' ? votingMembers : undefined,

@@ -8,6 +8,14 @@ import type { KubeObject } from './api/kube-object.ts'
 import { NODES, PODS } from './api/resource-types.ts'
 import { isKubeError } from './kube/errors.ts'
 import type { KubeApi } from './kube/kube-api.ts'
+import {
+  CORDON,
+  isReady,
+  isTolerated,
+  matchesAny,
+  readNode,
+  type Toleration,
+} from './api/kube-node.ts'
 
 /** The interval between checks. */
 const ROUND_MS = 60_000
@@ -27,19 +35,6 @@ interface SpreadOptions {
   /** These identify this process's own pod. */
   readonly namespace: string
   readonly podName: string
-}
-
-interface Toleration {
-  readonly key?: string
-  readonly operator?: string
-  readonly value?: string
-  readonly effect?: string
-}
-
-interface Taint {
-  readonly key: string
-  readonly value?: string
-  readonly effect: string
 }
 
 interface PodSpec {
@@ -113,37 +108,13 @@ function nodeOf(pod: KubeObject): string | undefined {
   return specOf(pod).nodeName
 }
 
-function isReady(object: KubeObject): boolean {
-  const { conditions = [] } = (object['status'] ?? {}) as {
-    readonly conditions?: readonly { readonly type?: string; readonly status?: string }[]
-  }
-  const isTerminating = object.metadata.deletionTimestamp !== undefined
-  return (
-    !isTerminating && conditions.some(({ type, status }) => type === 'Ready' && status === 'True')
-  )
-}
-
 /** Checks only what the Node object shows. Capacity and affinities are left to the scheduler. */
-function isFor(node: KubeObject, pod: KubeObject): boolean {
-  const { unschedulable = false, taints = [] } = (node['spec'] ?? {}) as {
-    readonly unschedulable?: boolean
-    readonly taints?: readonly Taint[]
-  }
-  const { nodeSelector = {}, tolerations = [] } = specOf(pod)
-  const labels = node.metadata.labels ?? {}
+function isFor(object: KubeObject, pod: KubeObject): boolean {
+  const node = readNode(object)
+  const { nodeSelector = {}, tolerations } = specOf(pod)
   return (
-    isReady(node) &&
-    !unschedulable &&
-    Object.entries(nodeSelector).every(([key, value]) => labels[key] === value) &&
-    taints.every((taint) => taint.effect === 'PreferNoSchedule' || isTolerated(taint, tolerations))
-  )
-}
-
-function isTolerated(taint: Taint, tolerations: readonly Toleration[]): boolean {
-  return tolerations.some(
-    ({ key = '', operator = 'Equal', value = '', effect = '' }) =>
-      (effect === '' || effect === taint.effect) &&
-      (key === taint.key || (key === '' && operator === 'Exists')) &&
-      (operator === 'Exists' || value === (taint.value ?? '')),
+    node.isReady &&
+    matchesAny(node, [{ matchLabels: nodeSelector }]) &&
+    node.taints.every((taint) => taint !== CORDON && isTolerated(taint, tolerations))
   )
 }

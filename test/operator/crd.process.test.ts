@@ -396,6 +396,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
       'Updated*',
       'Operation*',
       'Last-Backup*',
+      'Survives*',
       'Message*',
     ])
     const age = cells[6]
@@ -413,6 +414,7 @@ describe.runIf(CAN_RUN)('on a real API server, a RaftCluster', () => {
       7,
       3,
       'Bootstrap',
+      null,
       null,
       'about Ready',
     ])

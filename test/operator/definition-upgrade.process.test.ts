@@ -98,6 +98,8 @@ function setStatus(name: string, status: Json): Promise<ApiResponse> {
 
 const WARNING = {
   phase: 'Degraded',
+  placement: { survives: 'Node', message: 'it survives a node' },
+  notices: [{ reason: 'PoorPlacement', message: 'move it' }],
   failingPod: 'demo-0',
   lowSpace: [{ member: 'demo-0', resource: 'Quota' }],
 } as const

@@ -48,7 +48,8 @@ test('the gauges of a cluster reflect its status', async () => {
     startedAt: '2026-03-01T08:00:00Z',
     stepStartedAt: '2026-03-01T08:09:30Z',
   }
-  const status = { phase: 'Updating', ...counts, members, conditions, operation }
+  const placement = { survives: 'None', couldSurvive: 'Zone' }
+  const status = { phase: 'Updating', ...counts, members, conditions, operation, placement }
   expect((await scrape(status)).toSorted()).toEqual([
     'condition type="Progressing",status="False",reason="Stalled" 1',
     'condition type="TLSReady",status="True",reason="Issued" 1',
@@ -58,6 +59,7 @@ test('the gauges of a cluster reflect its status', async () => {
     'operation_seconds type="Rollout",step="WaitReady" 30',
     'out_of_date_pods  2',
     'phase phase="Updating" 1',
+    'placement_info survives="None",could_survive="Zone" 1',
     'quorum_margin  0',
   ])
 })

@@ -11,6 +11,7 @@ import { conventionCases } from './cases/conventions.ts'
 import { logCases } from './cases/logs.ts'
 import { lossCases, recoverCases } from './cases/recover.ts'
 import { reportCases } from './cases/report.ts'
+import { moveCases } from './cases/move.ts'
 import { restartCases } from './cases/restart.ts'
 import { brokenTunnelCases, shellCases } from './cases/shell.ts'
 import { compactCases, leaderCases, statusCases } from './cases/status.ts'
@@ -45,6 +46,9 @@ describe.runIf(CAN_RUN)('kubectl raftbase', { timeout: 300_000 }, () => {
     })
     describe('restart', () => {
       restartCases(scene)
+    })
+    describe('move', () => {
+      moveCases(scene)
     })
     describe('report', () => {
       reportCases(scene)

@@ -196,11 +196,11 @@ be running. A toleration in the values for the same taint takes precedence.
   resources: [namespaces]
   verbs: [get]
 {{- if eq (include "operator.readsNodes" .) "true" }}
-{{/* The operator detects failed nodes and spreads its replicas (scope `Cluster` and `rbac.nodes`). */ -}}
+{{/* The operator detects failed nodes, and spreads members and its own replicas (scope `Cluster` and `rbac.nodes`). */ -}}
 - apiGroups: [""]
   resources: [nodes]
   verbs: [get, list]
-{{/* The operator detects volumes that were lost with their node (scope `Cluster` and `rbac.nodes`). */ -}}
+{{/* The operator detects volumes that are tied to a node, or were lost with it (scope `Cluster` and `rbac.nodes`). */ -}}
 - apiGroups: [""]
   resources: [persistentvolumes]
   verbs: [get]

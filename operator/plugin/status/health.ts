@@ -2,6 +2,7 @@
 // members report now, and advises what to do.
 
 import { faultToleranceOf } from '../../../lib/health.ts'
+import { describeSurvival } from '../../../lib/placement/survival.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
 import type { Condition } from '../../src/api/crd-types.gen.ts'
@@ -210,6 +211,9 @@ function marginOf({ status }: RaftCluster): string {
   )
   const margin = faultToleranceOf({ voters, healthy: healthy.length })
   if (status.problem === 'NoSpace') return 'it serves reads, and may refuse writes'
+  // An older operator does not report the placement.
+  const survives = margin > 0 ? status.placement?.survives : undefined
+  if (survives !== undefined) return `it serves, and ${describeSurvival(survives, margin)}`
   return margin > 0
     ? `it serves, and survives the loss of ${counted(margin, 'member')}`
     : 'it serves, and has no member to spare'

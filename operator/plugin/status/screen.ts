@@ -3,6 +3,7 @@
 import type { ArchiveStatus } from '../../src/api/crd-types.gen.ts'
 import { conditionOf } from '../../src/api/conditions.ts'
 import { withoutManualLink } from '../../src/api/manual-links.ts'
+import { isMove } from '../../src/api/move.ts'
 import { clientsName } from '../../src/api/names.ts'
 import { bytesText } from '../../src/api/quantity.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
@@ -22,7 +23,6 @@ const HEADLINES: Readonly<Record<OverallHealth, readonly [string, Style]>> = {
   Unknown: ['is in an unknown state', 'yellow'],
 }
 
-const MESSAGE_LINES_MAX = 3
 const CLIENT_ROWS_MAX = 5
 
 interface ScreenOptions {
@@ -48,6 +48,10 @@ export function screenOf(overview: Overview, options: ScreenOptions): string[] {
   const blocks = [
     [`${output.paint('bold', output.paint(style, plainText(headline)))}: ${plainText(summary)}`],
     ...findingBlocks(findings, style, options),
+    (status.notices ?? [])
+      .filter(({ reason }) => isVerbose || reason !== 'RequestCompleted')
+      .flatMap(({ reason, message }) => wrap(`${reason}: ${message}`, output.width - 2))
+      .map((line) => output.paint('yellow', line)),
     nextSteps(overview, options),
     tableOf(factsOf(overview, options)),
     members.length === 0 ? [] : memberTable(members),
@@ -62,8 +66,8 @@ export function screenOf(overview: Overview, options: ScreenOptions): string[] {
 }
 
 /**
- * To fit a screen, only the most important problem is shown with its advice. Each other one gets a
- * single line.
+ * To fit a screen, only the most important problem is shown in full, because its message may end
+ * with the remedy. Each other one gets a single line.
  */
 function findingBlocks(
   findings: readonly Finding[],
@@ -79,7 +83,7 @@ function findingBlocks(
   const whole = findings.slice(0, isVerbose ? undefined : 1).map((finding) => {
     const { advice = '', see } = finding
     const remedy = wrap(`${advice}${see === undefined ? '' : ` (${see})`}`, output.width, '  ')
-    return [...linesOf(finding, MESSAGE_LINES_MAX), ...remedy]
+    return [...linesOf(finding, Number.POSITIVE_INFINITY), ...remedy]
   })
   const others = findings.slice(whole.length).flatMap((finding) => linesOf(finding, 1))
   return [...whole, others.length === 0 ? [] : ['Also (--verbose says what to do):', ...others]]
@@ -132,11 +136,12 @@ function factsOf(
     Phase: status.phase && `${status.phase}, ${status.ready ?? 'none'} ready`,
     Operation:
       operation &&
-      `${operation.type}, ${operation.step}${operation.startedAt ? `, for ${ago(operation.startedAt)}` : ''}`,
+      `${isMove(operation) ? 'Move' : operation.type}, ${operation.step}${operation.startedAt ? `, for ${ago(operation.startedAt)}` : ''}`,
     Leader:
       leader === undefined
         ? 'none'
         : `${leader.name}, term ${leader.term}, for ${ago(leader.since)}`,
+    Zones: zonesOf(status),
     Version: listOf([
       version ?? spec.version,
       version !== undefined && version !== spec.version && `${spec.version} is requested`,
@@ -170,6 +175,14 @@ function factsOf(
       status.connection && `${status.connection.client} (etcd), ${status.connection.api} (REST)`,
   }
   return Object.entries(facts).flatMap(([label, text]) => (text ? [[`${label}:`, text]] : []))
+}
+
+function zonesOf({ placement, members = [] }: RaftCluster['status']): string | undefined {
+  if (placement === undefined) return undefined
+  const { zones } = placement
+  return zones
+    ? listOf(members.map(({ name }) => `${zones[name] ?? 'unknown'} (${name})`))
+    : 'unknown'
 }
 
 function clientCountsOf(name: string, { application }: RaftCluster['status']): string | undefined {

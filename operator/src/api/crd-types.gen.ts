@@ -777,7 +777,7 @@ export type RaftClusterSpec = {
   }
   /** Where the members run. A change starts a rollout. */
   readonly scheduling: {
-    /** How strictly members are kept on separate nodes. With Required, a member stays pending while there are fewer nodes than members. */
+    /** How strictly members are kept on separate nodes. With Required, a member stays pending while there are fewer nodes than members. Unless this is None, members also prefer separate zones. */
     readonly antiAffinity: 'Required' | 'Preferred' | 'None'
     /** Topology spread constraints as in a pod. The operator sets labelSelector to match the members of this cluster. */
     readonly topologySpreadConstraints?: ReadonlyArray<{
@@ -921,12 +921,14 @@ export type RaftClusterSpec = {
       readonly labels: Readonly<Record<string, string>>
     }
   }
-  /** What the operator does about a member that has lost its data. */
+  /** What the operator does about a member that has lost its data or its node. */
   readonly selfHeal: {
     /** Whether a member that has lost its data is replaced automatically. With Manual, approve each replacement with the annotation raftbase.io/replace; the event ReplacementDeferred gives the value. */
     readonly mode: 'Automatic' | 'Manual'
-    /** How long a node must be not ready before it is considered dead, and how long it must be deleted before its local volumes are considered lost. Requires permission to read nodes (the chart's rbac.nodes). */
+    /** How long a node must be not ready before it is considered dead, and how long it must be deleted before its local volumes are considered lost. A restart of the operator begins the second wait again. Requires permission to read nodes (the chart's rbac.nodes). */
     readonly unreachableSeconds: number
+    /** Whether the operator moves a member whose local volume is on a cordoned node, whose volume contradicts spec.scheduling, or whose move lets the cluster survive a node or a zone. A move deletes that member's volume at once, regardless of the other fields here. It is off by default, and requires permission to read nodes. See docs/nodes.md. */
+    readonly moveMembers?: boolean
     /** The maximum number of automatic replacements per hour. Further ones need approval, as with Manual. 0 disables automatic replacement. */
     readonly maxReplacementsPerHour: number
   }
@@ -939,6 +941,33 @@ export type RaftClusterSpec = {
 }
 
 export type Phase = 'Pending' | 'Bootstrapping' | 'Restoring' | 'Healthy' | 'Scaling' | 'Updating' | 'Healing' | 'Degraded' | 'NoQuorum' | 'Recovering' | 'Hibernated' | 'Paused' | 'Deleting' | 'Failed'
+
+export type PlacementStatus = {
+  /** The largest unit of which any one may fail without stopping the cluster. */
+  readonly survives: 'None' | 'Member' | 'Node' | 'Zone'
+  /** What it would survive after moving members. It is set only if that is more. */
+  readonly couldSurvive?: 'None' | 'Member' | 'Node' | 'Zone'
+  /** A human-readable explanation. */
+  readonly message: string
+  /** The zone of each member, as far as it is known. */
+  readonly zones?: Readonly<Record<string, string>>
+  /** The last automatic move for a better placement. No other follows until the crowding has fallen. */
+  readonly lastRepair?: {
+    /** The uid of the volume claim that the member had. */
+    readonly volume: string
+    /** 100 for each pair of voters that shared a node before, plus 1 for each that shared a zone. */
+    readonly crowding: number
+  }
+}
+
+export type Notice = {
+  /** The kind of notice. MovePending and RequestCompleted need no action. */
+  readonly reason: 'PoorPlacement' | 'MovePending' | 'MoveBlocked' | 'RestartHeld' | 'RequestIgnored' | 'RequestCompleted'
+  /** The member that is waiting. */
+  readonly member?: string
+  /** The cause and the remedy. */
+  readonly message: string
+}
 
 export type LowSpace = {
   /** The name of the member. */
@@ -1019,7 +1048,7 @@ export type LeaderStatus = {
 }
 
 export type OperationStatus = {
-  /** The type of the operation. */
+  /** The type of the operation. The move of a member is a ResizeStorage that has a volume. */
   readonly type: 'Bootstrap' | 'Restore' | 'Delete' | 'ScaleUp' | 'ScaleDown' | 'Replace' | 'Rollout' | 'ResizeStorage' | 'Hibernate' | 'Wake' | 'Recover'
   /** The current step. */
   readonly step: string
@@ -1033,7 +1062,7 @@ export type OperationStatus = {
   readonly startedAt?: string
   /** When the current step started. */
   readonly stepStartedAt?: string
-  /** The uid of the volume claim that the lost member had. */
+  /** The uid of the volume claim that the lost or moving member had. */
   readonly volume?: string
   /** The version of the StatefulSet, recorded while it is being recreated. */
   readonly version?: string
@@ -1264,6 +1293,10 @@ export type RaftClusterStatus = {
   readonly problem?: string
   /** The first pod whose program fails, while MembersHealthy has the reason ApplicationFailing. */
   readonly failingPod?: string
+  /** What the cluster survives, judging by where its healthy voters run. */
+  readonly placement?: PlacementStatus
+  /** Advice about the placement, and why a move, a restart or an annotation has no effect. */
+  readonly notices?: ReadonlyArray<Notice>
   /** The quotas and volumes that are full or nearly full, while Degraded has the reason NoSpace or StorageNearFull. */
   readonly lowSpace?: ReadonlyArray<LowSpace>
   /** When the operator last confirmed this status. It does so every minute, even if nothing has changed. After more than two minutes, the status may be stale, so check the operator's pods. */

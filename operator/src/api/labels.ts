@@ -36,6 +36,8 @@ export const TAKEN_FROM_ANNOTATION = 'raftbase.io/taken-from'
 export const CERTIFICATES_NOTIFIED_ANNOTATION = 'raftbase.io/certificates'
 /** On a RaftCluster: approves the replacement of `MEMBER@INCARNATION`, regardless of `selfHeal`. */
 export const REPLACE_ANNOTATION = 'raftbase.io/replace'
+/** On a RaftCluster: moves `MEMBER@INCARNATION` to a new volume, which may be on another node. */
+export const MOVE_ANNOTATION = 'raftbase.io/move'
 /**
  * On children: a fingerprint of the last apply, which distinguishes the operator's changes from
  * those of other writers.

@@ -3,12 +3,12 @@
 // are read only if the operator has the permission, only for such members, and directly from the
 // API server.
 
+import { HOST_LABEL, nodeTermsOf } from '../api/kube-node.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { NODES, VOLUMES } from '../api/resource-types.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 import type { ClaimFacts, MemberObservation, NodeFacts, PodFacts } from './observed.ts'
 
-const HOST_LABEL = 'kubernetes.io/hostname'
 const LABEL_VALUE = /^[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$/
 
 interface ReadContext {
@@ -86,21 +86,7 @@ async function anyExists(hosts: readonly string[], { api, signal }: ReadContext)
 
 /** Returns the hosts on which a volume can be used, or none if it is not tied to specific hosts. */
 function hostsOf(volume: KubeObject): readonly string[] {
-  const spec = (volume['spec'] ?? {}) as {
-    readonly nodeAffinity?: {
-      readonly required?: {
-        readonly nodeSelectorTerms?: readonly {
-          readonly matchExpressions?: readonly {
-            readonly key?: string
-            readonly operator?: string
-            readonly values?: readonly string[]
-          }[]
-        }[]
-      }
-    }
-  }
-  const terms = spec.nodeAffinity?.required?.nodeSelectorTerms ?? []
-  const hosts = terms.map(({ matchExpressions = [] }) => {
+  const hosts = nodeTermsOf(volume).map(({ matchExpressions = [] }) => {
     const own = matchExpressions.find(
       ({ key, operator }) => key === HOST_LABEL && operator === 'In',
     )

@@ -33,10 +33,11 @@ import { hasOldDomain } from './facts/domain.ts'
 import type { Monitors } from './monitors.ts'
 import { observeData } from './observe-data.ts'
 import { observeAssignedIds } from './observe-ids.ts'
-import { observeNodes, withStranded } from './observe-nodes.ts'
+import { observeNodes } from './observe-nodes.ts'
 import type { ClaimFacts, Observed, PodFacts, Refusal, Rejection, TlsObserved } from './observed.ts'
 import { readClaim, readPod } from './pod-facts.ts'
 import type { MemberStatusCache } from './member-status-cache.ts'
+import type { Topology } from './topology.ts'
 
 /**
  * A cluster has few members. Pods or claims with its label beyond this number are unrelated, and
@@ -56,8 +57,8 @@ export interface ObserveOptions {
   readonly archivers: Archivers
   readonly clientPods: ClientPods
   readonly clientSecrets: ClientSecrets
-  /** True if the operator may read nodes and PersistentVolumes. */
-  readonly readsNodes: boolean
+  /** It is absent unless the operator may read nodes and PersistentVolumes. */
+  readonly topology?: Topology
   /** Receives the credentials with which to reach each member. */
   readonly trust: Pick<MemberTrust, 'use'>
 }
@@ -101,6 +102,8 @@ export async function observe(
   const query = { api: options.api, namespace, nowMs: options.clock.wallMs(), signal }
   // Events are read before the members are queried, so that a slow list does not age their reports.
   const obstacles = await observeObstacles(statefulSet, { pods, claims: bound }, query)
+  const placed = await options.topology?.observe(cluster, { pods, claims: bound }, signal)
+  const { topology, claims = bound } = placed ?? {}
   const secrets = await options.auth.read(cluster, signal)
   const tls = await observeTls(cluster, pods, options, { login: secrets?.login, signal })
   const monitors = await options.monitors.observe(cluster, signal)
@@ -112,9 +115,8 @@ export async function observe(
   const secret =
     tier && (await options.clientSecrets.observe(defined({ cluster, pods, auth }), signal))
   const clients = tier && defined({ ...tier, secret })
-  const { api, caches, readsNodes } = options
-  const nodes = readsNodes ? await observeNodes(pods, statusCache, { api, signal }) : []
-  const claims = readsNodes ? await withStranded(bound, pods, { api, signal }) : bound
+  const { api, caches } = options
+  const nodes = topology ? await observeNodes(pods, statusCache, { api, signal }) : []
   const hasPods = pods.length > 0
   const assignedIds = await observeAssignedIds(cluster, { statefulSet, hasPods }, { api, signal })
   const data = await observeData(cluster, { statefulSet, claims }, { ...query, caches })
@@ -129,6 +131,7 @@ export async function observe(
     obstacles,
     ...data,
     ...(nodes.length === 0 ? {} : { nodes }),
+    ...defined({ topology }),
     ...defined({ tls, auth, monitors, archiver, clients, rejection, refusal, electingSeconds }),
   }
 }

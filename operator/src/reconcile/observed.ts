@@ -17,6 +17,7 @@ import type {
 } from '../api/certificates.ts'
 import type { ClientUser, RotationPhase } from '../api/clients.ts'
 import type { LingeringPod } from '../api/job-pod.ts'
+import type { KubeNode, Selector } from '../api/kube-node.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import type { RenderOptions } from '../resources/render.ts'
@@ -123,6 +124,7 @@ export interface PodFacts {
   /** RFC 3339. */
   readonly createdAt?: string
   readonly node?: string
+  readonly toleratesCordon?: true
   readonly ip?: string
   /** True if the container's arguments enable TLS for its API. */
   readonly isSecure?: boolean
@@ -223,6 +225,10 @@ export interface ClaimFacts {
   readonly volume?: string
   /** The hosts to which the volume is tied, if none of them exists any more. */
   readonly stranded?: string
+  /** When this process first found the volume stranded, in RFC 3339. */
+  readonly strandedSince?: string
+  /** The nodes that can use the volume. It is empty if all can, and absent if that is unknown. */
+  readonly nodeTerms?: readonly Selector[]
   /** The UID of the RaftCluster whose data this is. Undefined if the claim is not annotated. */
   readonly clusterUid?: string
   readonly isTerminating: boolean
@@ -288,6 +294,12 @@ export interface ArchiverObserved {
   /** This counts from the last report, or from when this process first saw the Deployment. */
   readonly silentSeconds?: number
   /** This says why there is no report. */
+  readonly problem?: string
+}
+
+export interface TopologyObserved {
+  readonly nodes: readonly KubeNode[]
+  /** Why the nodes could not be listed. `nodes` is then the last list that could, or empty. */
   readonly problem?: string
 }
 
@@ -450,6 +462,8 @@ export interface Observed {
   readonly statusCache: readonly MemberObservation[]
   /** Only the nodes of unresponsive members. Absent if the operator may not read nodes. */
   readonly nodes?: readonly NodeFacts[]
+  /** Absent if the operator may not read nodes. */
+  readonly topology?: TopologyObserved
   /** Kubernetes' reasons for missing pods and for pending pods and claims, by their names. */
   readonly obstacles?: ReadonlyMap<string, string>
   readonly tls?: TlsObserved

@@ -6,6 +6,7 @@ import { defined } from '../../../lib/defined.ts'
 import type { TerminationMessage } from '../../../lib/process/termination-message.ts'
 import { EVICTABLE_ANNOTATION } from '../api/clients.ts'
 import { causeIn, isDivergence } from '../api/crash-log.ts'
+import { CORDON, isTolerated, type Toleration } from '../api/kube-node.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
   CERTIFICATES_NOTIFIED_ANNOTATION,
@@ -67,6 +68,7 @@ interface RawPodStatus {
 
 interface RawPodSpec {
   readonly nodeName?: string
+  readonly tolerations?: readonly Toleration[]
   readonly containers?: readonly (FlaggedContainer & {
     readonly image?: string
     readonly resources?: { readonly limits?: Readonly<Record<string, Quantity>> }
@@ -120,6 +122,7 @@ function factsOf(pod: KubeObject): Omit<PodFacts, 'ordinal'> {
       peerUrl: memberFlagOf(own, '-advertise-peer-url')?.replace('$(POD_NAME)', name),
     }),
     ...(annotations?.[EVICTABLE_ANNOTATION] === undefined ? {} : { isEvictable: true }),
+    ...(isTolerated(CORDON, spec.tolerations) && { toleratesCordon: true }),
     ...(isSecure ? { isSecure } : {}),
     ...applicationFacts(annotations?.[VERSION_ANNOTATION], own, container),
     isTerminating: deletionTimestamp !== undefined,
@@ -260,7 +263,7 @@ function describeTermination(line: string): string {
 
 /** Keeps only the fields that this module reads, so that the cache can drop most of each pod. */
 export function leanPod({ apiVersion, kind, metadata, ...rest }: KubeObject): KubeObject {
-  const { nodeName, containers = [] } = (rest['spec'] ?? {}) as RawPodSpec
+  const { nodeName, tolerations, containers = [] } = (rest['spec'] ?? {}) as RawPodSpec
   const status = (rest['status'] ?? {}) as RawPodStatus
   const { podIP, phase, reason, message, conditions = [], containerStatuses = [] } = status
   return {
@@ -269,6 +272,7 @@ export function leanPod({ apiVersion, kind, metadata, ...rest }: KubeObject): Ku
     metadata,
     spec: {
       nodeName,
+      tolerations: tolerations?.filter((one) => isTolerated(CORDON, [one])),
       containers: containers.map(({ name, image, args, env, resources }) => ({
         name,
         image,

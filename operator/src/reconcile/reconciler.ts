@@ -61,6 +61,7 @@ import { MemberStatusCache } from './member-status-cache.ts'
 import { authEvents } from './steps/auth.ts'
 import { statusToWrite, type WrittenStatus } from './status-renewal.ts'
 import { writeStatus } from './write-status.ts'
+import { Topology } from './topology.ts'
 
 /** The delay after a write conflict. The watch delivers the newer object within this time. */
 const CONFLICT_WAIT_MS = 250
@@ -141,7 +142,7 @@ export class ClusterReconciler implements Reconciler {
       caches,
       clock,
       render,
-      readsNodes,
+      ...(readsNodes && { topology: new Topology({ api, clock }) }),
       statusCache: this.#statusCache,
       certificates: this.#certificates,
       auth: this.#auth,
@@ -482,6 +483,7 @@ export class ClusterReconciler implements Reconciler {
     this.#observing.archivers.forget(uid)
     this.#observing.clientPods.forget(uid)
     this.#observing.clientSecrets.forget(uid)
+    this.#observing.topology?.forget(uid)
     this.#applied.forget(uid)
   }
 

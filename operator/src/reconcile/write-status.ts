@@ -11,7 +11,8 @@ import type { KubeApi } from '../kube/kube-api.ts'
 
 /**
  * The API server rejects a whole status if the CRD lacks one of its fields. The write is then
- * repeated without the fields that only refine warnings, so that they never block a reconcile.
+ * repeated without the fields that only refine warnings, the newest first, so that they never block
+ * a reconcile.
  */
 export async function writeStatus(
   { apiVersion, kind, metadata: { name, namespace, uid, resourceVersion } }: RaftCluster,
@@ -24,12 +25,14 @@ export async function writeStatus(
     metadata: { name, namespace, uid, ...defined({ resourceVersion }) },
   }
   const options = { fieldManager: STATUS_FIELD_MANAGER, force: true, signal }
-  try {
-    return await api.applyStatus(RAFT_CLUSTERS, { ...head, status }, options)
-  } catch (error) {
-    const { failingPod, lowSpace, ...essential } = status
-    const isUnknown = isKubeError(error) && error.refusal === 'unknownField'
-    if (!isUnknown || (failingPod ?? lowSpace) === undefined) throw error
-    return await api.applyStatus(RAFT_CLUSTERS, { ...head, status: essential }, options)
+  const { placement: _placement, notices: _notices, ...older } = status
+  const { failingPod: _failingPod, lowSpace: _lowSpace, ...oldest } = older
+  for (const attempt of [status, older]) {
+    try {
+      return await api.applyStatus(RAFT_CLUSTERS, { ...head, status: attempt }, options)
+    } catch (error) {
+      if (!isKubeError(error) || error.refusal !== 'unknownField') throw error
+    }
   }
+  return await api.applyStatus(RAFT_CLUSTERS, { ...head, status: oldest }, options)
 }

@@ -13,7 +13,7 @@ export const buildDisruptionBudget: Builder = (context) => {
     kind: 'PodDisruptionBudget',
     metadata: childMeta(context, { name: metadata.name, component: 'member' }),
     spec: {
-      minAvailable: quorumOf(context.voters),
+      minAvailable: context.podsKept ?? quorumOf(context.voters),
       selector: { matchLabels: selectorLabels(metadata.name) },
       unhealthyPodEvictionPolicy: spec.disruption.unhealthyPodEviction,
     },

@@ -5,6 +5,7 @@
 import { defined } from '../../../lib/defined.ts'
 import { programOfVoters } from '../api/application.ts'
 import { leafName } from '../api/certificates.ts'
+import { HOST_LABEL, ZONE_LABEL } from '../api/kube-node.ts'
 import {
   ASSIGNED_IDS_ANNOTATION,
   clusterLabels,
@@ -36,6 +37,7 @@ import {
   PRE_STOP_RENDERER,
   REQUESTS_RENDERER,
   type TemplateContext,
+  ZONES_RENDERER,
 } from './render.ts'
 
 type Json = Readonly<Record<string, unknown>>
@@ -78,7 +80,7 @@ function memberTemplate(context: TemplateContext): Json {
       enableServiceLinks: false,
       terminationGracePeriodSeconds: TERMINATION_GRACE_SECONDS,
       securityContext: podSecurityOf(defined({ pod, assignedIds })),
-      ...placeOf(cluster),
+      ...placeOf(cluster, { prefersZones: renderer >= ZONES_RENDERER }),
       ...spreadOf(cluster),
       containers: [memberContainer(context)],
       volumes: [
@@ -94,14 +96,14 @@ function memberTemplate(context: TemplateContext): Json {
 }
 
 /** Returns the scheduling fields for a pod that uses a member's volume. */
-export function placeOf(cluster: RaftCluster): Json {
+export function placeOf(cluster: RaftCluster, { prefersZones = false } = {}): Json {
   const { scheduling, image } = cluster.spec
   return {
     ...(image.pullSecrets === undefined ? {} : { imagePullSecrets: image.pullSecrets }),
     ...optional('priorityClassName', scheduling.priorityClassName),
     ...optional('nodeSelector', scheduling.nodeSelector),
     ...optional('tolerations', scheduling.tolerations?.map(withExactTime)),
-    ...affinityOf(cluster),
+    ...affinityOf(cluster, prefersZones),
   }
 }
 
@@ -213,29 +215,26 @@ function probe(path: string, numbers: Json): Json {
   return { httpGet: { path, port: 'metrics' }, ...numbers }
 }
 
-/** Returns the user's affinity, plus a term that keeps this cluster's members apart. */
-function affinityOf({ metadata, spec }: RaftCluster): Json {
+/** Returns the user's affinity, plus the terms that keep this cluster's members apart. */
+function affinityOf({ metadata, spec }: RaftCluster, prefersZones: boolean): Json {
   const { antiAffinity, affinity } = spec.scheduling
   if (antiAffinity === 'None') return affinity === undefined ? {} : { affinity }
-  const given = (affinity?.['podAntiAffinity'] ?? {}) as Readonly<Record<string, unknown>>
-  const term = {
-    labelSelector: { matchLabels: selectorLabels(metadata.name) },
-    topologyKey: 'kubernetes.io/hostname',
+  const podAntiAffinity: Record<string, unknown> = { ...(affinity?.['podAntiAffinity'] as Json) }
+  const add = (strength: 'required' | 'preferred', term: Json): void => {
+    const field = `${strength}DuringSchedulingIgnoredDuringExecution`
+    const terms = podAntiAffinity[field] ?? []
+    // A value that is not a list is passed on, so that the API server rejects it with its own
+    // message.
+    podAntiAffinity[field] = Array.isArray(terms) ? [...terms, term] : terms
   }
-  const field =
-    antiAffinity === 'Required'
-      ? 'requiredDuringSchedulingIgnoredDuringExecution'
-      : 'preferredDuringSchedulingIgnoredDuringExecution'
-  const own = antiAffinity === 'Required' ? term : { weight: 100, podAffinityTerm: term }
-  const terms = given[field] ?? []
-  return {
-    affinity: {
-      ...affinity,
-      // A value that is not a list is passed on, so that the API server rejects it with its own
-      // message.
-      podAntiAffinity: { ...given, [field]: Array.isArray(terms) ? [...terms, own] : terms },
-    },
+  const apartBy = (topologyKey: string): Json => {
+    return { labelSelector: { matchLabels: selectorLabels(metadata.name) }, topologyKey }
   }
+  if (antiAffinity === 'Required') add('required', apartBy(HOST_LABEL))
+  else add('preferred', { weight: 100, podAffinityTerm: apartBy(HOST_LABEL) })
+  // Nodes fail more often than zones, so a node of its own matters more.
+  if (prefersZones) add('preferred', { weight: 50, podAffinityTerm: apartBy(ZONE_LABEL) })
+  return { affinity: { ...affinity, podAntiAffinity } }
 }
 
 function spreadOf({ metadata, spec }: RaftCluster): Json {

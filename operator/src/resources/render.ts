@@ -46,6 +46,8 @@ export interface RenderContext {
    * of a scale-up.
    */
   readonly voters: number
+  /** While a member changes its volume, this is the number of all pods: none may be evicted. */
+  readonly podsKept?: number
   readonly token: string
   readonly phase: MembershipPhase
   /**
@@ -98,8 +100,9 @@ export interface Builder {
  * - 4: Members request CPU and memory by default.
  * - 5: Images that a checkout builds are never pulled, and every pod has a preStop hook, which is
  *   longer for a program with ports.
+ * - 6: Members prefer separate zones.
  */
-export const RENDERER_REVISION = 5
+export const RENDERER_REVISION = 6
 
 /** From this revision on, members have a configuration file. */
 export const CONFIG_FILE_RENDERER = 2
@@ -115,6 +118,9 @@ export const LOCAL_IMAGES_RENDERER = 5
 
 /** From this revision on, plain members too leave the Services before they receive SIGTERM. */
 export const PRE_STOP_RENDERER = 5
+
+/** From this revision on, members prefer separate zones. */
+export const ZONES_RENDERER = 6
 
 /** Returns the labels that a Service for clients adds to its selector, to leave out draining pods. */
 export function withoutDraining({ membership }: RenderContext): Readonly<Record<string, string>> {

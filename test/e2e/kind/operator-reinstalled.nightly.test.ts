@@ -91,8 +91,8 @@ test('the newer operator recreates the pods once the user approves, and they the
   await writer.mark()
   await asDocumented(
     NAMESPACE,
-    'kubectl annotate raftcluster demo --overwrite raftbase.io/restamp=5',
-    { 'restamp=5': 'restamp=2' },
+    'kubectl annotate raftcluster demo --overwrite raftbase.io/restamp=6',
+    { 'restamp=6': 'restamp=2' },
   )
   const restamped = await cluster!.shows('every pod to be recreated', ROLLED_MS_MAX, (seen) => {
     const isCurrent = condition(seen, 'UpToDate')?.status === 'True'

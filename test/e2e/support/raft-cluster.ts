@@ -35,6 +35,7 @@ export interface RaftClusterObject {
     readonly failedVersion?: string
     readonly application?: ApplicationStatus
     readonly archive?: ArchiveStatus
+    readonly placement?: { readonly survives: string }
     readonly rendererRevision?: number
     readonly operation?: { readonly type: string; readonly step: string; readonly message?: string }
     readonly clusterId?: string

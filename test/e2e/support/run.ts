@@ -43,6 +43,7 @@ const SCENARIOS_ALONE = [
   'pod-unschedulable',
   'scaling',
   'node-drained',
+  'node-pool',
   'released',
   'operator-reinstalled',
   'node-lost',

@@ -322,6 +322,8 @@ test.each<[string, (world: ClusterSimulation) => void | Promise<void>]>([
     async (world: ClusterSimulation) => {
       world.scale(0)
       await world.until('it begins', () => world.status.operation?.type === 'Hibernate')
+      // The operation is restored with its start time, and its wait begins only now.
+      world.wipeStatus()
       world.skip(90_000)
     },
   ],
@@ -341,6 +343,7 @@ test.each<[string, (world: ClusterSimulation) => void | Promise<void>]>([
   await stop(world)
   await world.runSteps(60)
   expect([world.clients.ready.length, world.members.hasQuorum]).toEqual([0, true])
+  expect(world.kubernetes.pods()).toHaveLength(3)
   await world.until('the members stop', () => world.kubernetes.pods().length === 0)
   await world.until('it ends', () => world.status.operation === undefined)
 })
@@ -542,4 +545,21 @@ test('the status names a quota or a pause that holds the Deployment back', async
   world.store.patch(CLIENTS, { spec: { paused: true } })
   change(world, { image: 'app:2' })
   await world.until('the pause is named', () => said(world).includes('kubectl rollout resume'))
+})
+
+test('a rollout of plain voters does not wait out the crash of a client pod on trial', async () => {
+  const world = await started(
+    { plainVoters: true, clients: { replicas: 2 } },
+    { progressDeadlineSeconds: 600 },
+  )
+  change(world, { image: 'app:2' })
+  await serving(world, 2, '2')
+  world.kubernetes.containers.crash(world.clients.pods()[0]!)
+  const crashedAtMs = world.nowMs
+  world.change('another affinity', { scheduling: { antiAffinity: 'Required' } })
+  await world.until('it begins', () => world.status.operation?.type === 'Rollout')
+  world.change('the old affinity', { scheduling: { antiAffinity: 'Preferred' } })
+  await world.until('it ends', isSettled(world))
+  expect(world.nowMs - crashedAtMs).toBeLessThan(100_000)
+  expect(world.status.application?.proven?.application?.image).toBe('app:1')
 })

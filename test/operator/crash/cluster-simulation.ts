@@ -68,6 +68,7 @@ export interface SimulationOptions {
   readonly isPaced?: boolean
   /** Containers take time to start and to stop. No fault may disturb the cluster's first start. */
   readonly isSlow?: boolean
+  readonly readsNodes?: boolean
 }
 
 interface Operator {
@@ -471,7 +472,7 @@ export class ClusterSimulation implements Gate, Scene {
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },
       timers: systemTimers,
       log: createLogger({ level: 'silent' }),
-      readsNodes: true,
+      readsNodes: this.#options.readsNodes ?? true,
       render: { memberRepository: 'raftbase/member', newestRenderer: this.newestRenderer },
       counts: new ClusterCounts(new Registry()),
     })

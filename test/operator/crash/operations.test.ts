@@ -124,7 +124,7 @@ const SCENARIOS: readonly NamedScenario[] = [
     'a node is lost with its disk, and its member is replaced on another node',
     { selfHeal: { unreachableSeconds: 20 } },
     async (world) => {
-      world.kubernetes.addNodes(['host-0', 'host-1', 'host-2', 'host-3'])
+      world.kubernetes.nodes.add('host-0', 'host-1', 'host-2', 'host-3')
       await bootstrap(world)
       const lost = world.kubernetes.hostOf(world.kubernetes.claims()[1])!
       world.note(`${lost} is removed`)

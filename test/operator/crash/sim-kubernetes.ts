@@ -8,6 +8,7 @@ import { merge } from '../support/observation.ts'
 import type { FakeApiStore, StoredObject, Target } from '../../support/fake-api-store.ts'
 import { cloneJson, equalJson, type Json } from '../../support/fake-api-json.ts'
 import { SimContainers } from './sim-containers.ts'
+import { HOST, nodeOf, SimNodes } from './sim-nodes.ts'
 
 type Fields = Record<string, Json | undefined>
 
@@ -15,7 +16,6 @@ const STATEFUL_SETS = 'apps/v1/statefulsets'
 const PODS = 'v1/pods'
 const CLAIMS = 'v1/persistentvolumeclaims'
 const VOLUMES = 'v1/persistentvolumes'
-const NODES = 'v1/nodes'
 /** This finalizer stands for a process that takes time to exit. */
 const KUBELET = 'sim/kubelet'
 /** The finalizer with which Kubernetes protects a claim that a pod uses. */
@@ -30,6 +30,7 @@ interface StatefulSetSpec {
 
 export class SimKubernetes {
   readonly containers: SimContainers
+  readonly nodes: SimNodes
   readonly #store: FakeApiStore
   readonly #network: string
   readonly #revisions = new WeakMap<object, string>()
@@ -53,22 +54,12 @@ export class SimKubernetes {
     this.#store = store
     this.#network = network
     this.containers = new SimContainers(store)
-  }
-
-  /** From now on volumes are disks of nodes, one for each claim. */
-  addNodes(names: readonly string[]): void {
-    for (const name of names) {
-      const metadata = { name, labels: { 'kubernetes.io/hostname': name } }
-      this.#store.create(
-        { collection: NODES, namespace: '', name },
-        { apiVersion: 'v1', kind: 'Node', metadata, status: {} },
-      )
-    }
+    this.nodes = new SimNodes(store)
   }
 
   /** The machine is gone for good and its Node is deleted; the garbage collector takes the pods it had. */
   removeNode(name: string): void {
-    this.#store.delete({ collection: NODES, namespace: '', name })
+    this.nodes.delete(name)
     for (const pod of this.pods()) {
       if (nodeOf(pod) === name) this.lose(pod.metadata.name, { withVolume: false })
     }
@@ -223,7 +214,7 @@ export class SimKubernetes {
     }
   }
 
-  /** Binds claims immediately, and releases a deleted claim only once no pod uses it. */
+  /** Binds claims, and releases a deleted claim only once no pod uses it. */
   #syncClaims(): void {
     const used = new Set(this.pods().map((pod) => `data-${pod.metadata.name}`))
     for (const claim of this.claims()) {
@@ -234,19 +225,21 @@ export class SimKubernetes {
         ((claim['status'] as { phase?: string } | undefined)?.phase ?? 'Pending') === 'Pending'
       ) {
         if (this.isUnprovisioned(claim)) continue
-        this.#bind(claim)
+        if (this.nodes.isUsed) {
+          const pod = this.pods().find(({ metadata }) => `data-${metadata.name}` === target.name)
+          const host = pod && nodeOf(pod)
+          if (host === undefined) continue
+          this.#bind(claim, host)
+        }
         this.#store.patch(target, { status: { phase: 'Bound' } }, 'status')
       }
     }
   }
 
-  /** Binds the claim to a disk on a node that has no volume of this cluster yet. */
-  #bind(claim: StoredObject): void {
-    const taken = new Set(this.claims().map((other) => this.hostOf(other)))
-    const host = this.#store.list(NODES).find(({ metadata }) => !taken.has(metadata.name))
-    if (host === undefined) return
-    const name = `${claim.metadata.uid}.${host.metadata.name}`
-    const on = { key: 'kubernetes.io/hostname', operator: 'In', values: [host.metadata.name] }
+  /** Binds the claim to a disk on the node of its pod. */
+  #bind(claim: StoredObject, host: string): void {
+    const name = `${claim.metadata.uid}.${host}`
+    const on = { key: HOST, operator: 'In', values: [host] }
     const required = { nodeSelectorTerms: [{ matchExpressions: [on] }] }
     this.#store.create(
       { collection: VOLUMES, namespace: '', name },
@@ -270,6 +263,10 @@ export class SimKubernetes {
       const claim = this.#store.find(this.#target(CLAIMS, `data-${pod.metadata.name}`))
       const isBound = (claim?.['status'] as { phase?: string } | undefined)?.phase === 'Bound'
       const isRunning = (pod['status'] as unknown as { phase: string }).phase === 'Running'
+      if (this.nodes.isUsed && nodeOf(pod) === undefined) {
+        this.#schedule(pod, claim)
+        continue
+      }
       if (isRunning || !isBound) continue
       if (this.unschedulable.has(pod.metadata.name)) {
         if (!equalJson(pod['status'], NO_NODE))
@@ -278,9 +275,6 @@ export class SimKubernetes {
       }
       if (this.brokenTags.has(tagOf(pod)) || !this.#hasFiles(pod)) continue
       if (!this.containers.mayStart(pod)) continue
-      const host = this.hostOf(claim)
-      if (host !== undefined && !this.#isNode(host)) continue
-      if (host !== undefined) this.#store.patch(target, { spec: { nodeName: host } })
       const status = {
         phase: 'Running',
         podIP: `${this.#network}.${Number(pod.metadata.name.split('-').at(-1)) + 1}`,
@@ -296,6 +290,18 @@ export class SimKubernetes {
     }
   }
 
+  #schedule(pod: StoredObject, claim: StoredObject | undefined): void {
+    const target = this.#target(PODS, pod.metadata.name)
+    const hasClaim = claim !== undefined && claim.metadata.deletionTimestamp === undefined
+    const nodeName = hasClaim && this.nodes.schedule(pod, this.pods(), this.hostOf(claim))
+    if (nodeName) {
+      this.#store.patch(target, { spec: { nodeName } })
+      this.#store.patch(target, { status: { conditions: null } }, 'status')
+    } else if (!equalJson(pod['status'], NO_NODE)) {
+      this.#store.patch(target, { status: NO_NODE }, 'status')
+    }
+  }
+
   /** A kubelet starts no container before it can mount everything. */
   #hasFiles(pod: StoredObject): boolean {
     const { volumes } = pod['spec'] as unknown as {
@@ -306,10 +312,6 @@ export class SimKubernetes {
         configMap === undefined ||
         this.#store.find(this.#target('v1/configmaps', configMap.name)) !== undefined,
     )
-  }
-
-  #isNode(name: string): boolean {
-    return this.#store.find({ collection: NODES, namespace: '', name }) !== undefined
   }
 
   #target(collection: string, name: string): Target {
@@ -332,10 +334,6 @@ export function isClientPod({ metadata }: StoredObject): boolean {
 /** True if the pod's container is running. */
 export function isRunning(pod: StoredObject | KubeObject | undefined): boolean {
   return (pod?.['status'] as { phase?: string } | undefined)?.phase === 'Running'
-}
-
-function nodeOf(pod: StoredObject): string | undefined {
-  return (pod['spec'] as { nodeName?: string } | undefined)?.nodeName
 }
 
 /** No name resolves in this DNS domain. */

@@ -140,10 +140,11 @@ test.each(APPLICATIONS)('waking with %s lasts until a client pod serves', async 
   world.scale(3)
   await world.until('it wakes', () => world.status.phase === 'Scaling')
   const phases = new Set<unknown>()
-  await world.until(
-    'a client pod serves',
-    () => phases.add(world.status.phase) && world.clients.ready.length > 0,
-  )
+  await world.until('a client pod serves', () => {
+    const serves = world.clients.ready.length > 0
+    if (!serves) phases.add(world.status.phase)
+    return serves
+  })
   await world.until('it is healthy', isSettled(world))
   expect([...phases]).toEqual(['Scaling'])
 })

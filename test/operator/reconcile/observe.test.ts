@@ -76,7 +76,6 @@ function scene(onRequest: () => void) {
       caller: { call: () => Promise.reject(new Error('no users')) },
     }),
     monitors: new Monitors({ api, clock }),
-    readsNodes: false,
     trust: new MemberTrust(),
   }
   const look = async (): Promise<Awaited<ReturnType<typeof observe>>> => {

@@ -66,7 +66,13 @@ describe('the pod template', () => {
 
   test.each([
     ['Preferred', ['preferredDuringSchedulingIgnoredDuringExecution']],
-    ['Required', ['requiredDuringSchedulingIgnoredDuringExecution']],
+    [
+      'Required',
+      [
+        'requiredDuringSchedulingIgnoredDuringExecution',
+        'preferredDuringSchedulingIgnoredDuringExecution',
+      ],
+    ],
     ['None', []],
   ])('with anti-affinity %s says %j', (antiAffinity, fields) => {
     const template = buildPodTemplate(context({ scheduling: { antiAffinity } }))

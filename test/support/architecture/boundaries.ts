@@ -57,6 +57,7 @@ const ERRORS: AllowedImport = { path: 'lib/errors.ts' }
 /** The contracts that the operator and the member must agree on, because both compute them. */
 const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   DEFINED,
+  { path: 'lib/revision-raise.ts' },
   { path: 'lib/contracts/application.ts' },
   { path: 'lib/contracts/archive-report.ts' },
   { path: 'lib/contracts/client-pod.ts' },
@@ -82,7 +83,7 @@ const RAFT_TYPES: readonly AllowedImport[] = [
 ]
 
 /** The pure code that turns the facts of a reconcile into a plan. */
-const PLANNING = ['facts', 'operations', 'steps', 'tls', 'status'].map(
+const PLANNING = ['facts', 'placement', 'operations', 'steps', 'tls', 'status'].map(
   (name) => `operator/src/reconcile/${name}/`,
 )
 
@@ -307,6 +308,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
         ASSERT,
         ...SHARED_WITH_MEMBER,
         HEALTH,
+        { path: 'lib/placement/' },
         { path: 'operator/src/api/' },
         { path: 'operator/src/resources/' },
         ...PLANNING.map((path) => ({ path })),

@@ -1,6 +1,7 @@
 // Diagnoses an unhealthy member for the on-call engineer. The message gives the most direct cause
 // first, by its Kubernetes name if it has one, and the remedy unless that is to wait.
 
+import { moveCommand } from '../../api/move.ts'
 import { bytesText } from '../../api/quantity.ts'
 import type {
   ClaimFacts,
@@ -10,7 +11,7 @@ import type {
   PodFacts,
 } from '../observed.ts'
 import type { Roster } from './roster.ts'
-import { secondsSince } from './time.ts'
+import { secondsSince, timeAfter } from './time.ts'
 
 export interface MemberProblem {
   readonly reason: string
@@ -53,10 +54,17 @@ function nodeProblem(observed: Observed, found: MemberEvidence): MemberProblem |
   if (report !== undefined && pod?.isTerminating !== true) return undefined
   const reason = 'NodeDead'
   if (claim?.stranded !== undefined && pod?.node === undefined) {
-    const message = `${claim.name} is on ${claim.stranded}, which does not exist any more`
+    const gone = `${claim.name} is on ${claim.stranded}, which does not exist any more`
+    const end = lostAt(observed, claim)
+    const isBegun = observed.cluster.status.operation?.volume === claim.uid
+    if (isBegun || observed.now >= end || !canMove(observed, found))
+      return { reason, message: gone }
+    const message =
+      `${gone}; unless that node returns, the member is due for replacement at ${end} ` +
+      `(spec.selfHeal.unreachableSeconds); to replace it now, run ${moveCommand(observed.cluster, found.name)}`
     return { reason, message }
   }
-  const node = nodeOf(observed, pod)
+  const node = failedNodeOf(observed, pod)
   if (node === undefined) return undefined
   if (node.state === 'Gone') return { reason, message: `its node ${node.name} is gone` }
   const { unreachableSeconds } = observed.cluster.spec.selfHeal
@@ -67,8 +75,19 @@ function nodeProblem(observed: Observed, found: MemberEvidence): MemberProblem |
   return { reason, message }
 }
 
+/** Returns the time from which a stranded volume counts as lost. */
+export function lostAt({ cluster, now }: Observed, { strandedSince = now }: ClaimFacts): string {
+  return timeAfter(strandedSince, cluster.spec.selfHeal.unreachableSeconds)
+}
+
+/** True if the member votes, and others serve from which it could copy the data. */
+function canMove({ statusCache }: Observed, { name, roster }: MemberEvidence): boolean {
+  const isVoter = roster.entries.some((entry) => entry.name === name && entry.role === 'voter')
+  return isVoter && statusCache.some((other) => other.name !== name && other.report?.ready === true)
+}
+
 /** Returns the pod's node only if it is not ready or gone. */
-function nodeOf({ nodes }: Observed, pod: PodFacts | undefined) {
+export function failedNodeOf({ nodes }: Observed, pod: PodFacts | undefined) {
   const node = nodes?.find(({ name }) => name === pod?.node)
   return node?.state === 'Ready' ? undefined : node
 }
@@ -89,6 +108,12 @@ function podProblem(observed: Observed, found: MemberEvidence): MemberProblem | 
   }
   const unbound = claim && observed.obstacles?.get(claim.name)
   const message = unbound ?? obstacle ?? pod.message ?? 'its container does not run yet'
+  const mayBeTied = claim?.phase === 'Bound' && claim.nodeTerms?.length !== 0
+  if (pod.reason === 'Unschedulable' && mayBeTied && canMove(observed, found)) {
+    // The remedy comes first, because the scheduler's message may be long enough to be cut.
+    const remedy = `it waits until a node that can use its volume accepts it; to give it a new volume elsewhere, run ${moveCommand(observed.cluster, name)}`
+    return { reason: pod.reason, message: `${remedy}; the scheduler says: ${message}` }
+  }
   return { reason: pod.reason ?? 'PodStarting', message: withNode(observed, pod, message) }
 }
 
@@ -96,7 +121,7 @@ function podProblem(observed: Observed, found: MemberEvidence): MemberProblem | 
 function terminatingText(observed: Observed, pod: PodFacts): string {
   const message = withNode(observed, pod, 'its pod is terminating')
   const { endsBy, node } = pod
-  if (nodeOf(observed, pod) !== undefined || node === undefined) return message
+  if (failedNodeOf(observed, pod) !== undefined || node === undefined) return message
   if (!isPastGracePeriod(observed, pod)) return message
   return (
     `its pod should have terminated by ${endsBy}, but its node ${node} has not confirmed that: check ` +
@@ -111,13 +136,13 @@ function isPastGracePeriod(observed: Observed, { endsBy }: PodFacts): boolean {
 
 /** True if the pod's node cannot terminate or start it. */
 export function isStuck(observed: Observed, pod: PodFacts): boolean {
-  return nodeOf(observed, pod) !== undefined || isPastGracePeriod(observed, pod)
+  return failedNodeOf(observed, pod) !== undefined || isPastGracePeriod(observed, pod)
 }
 
 function withNode(observed: Observed, pod: PodFacts, message: string): string {
-  const node = nodeOf(observed, pod)
+  const node = failedNodeOf(observed, pod)
   if (node === undefined) return message
-  return `${message}; its node ${node.name} has not been ready since ${node.since}: bring it back`
+  return `${message}; its node ${node.name} has not been ready since ${node.since}: the member waits until you bring that node back or delete it`
 }
 
 /** Describes an OOM kill. Events use this text too. */

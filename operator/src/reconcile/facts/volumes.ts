@@ -10,6 +10,7 @@ import type { RaftClusterSpec } from '../../api/crd-types.gen.ts'
 import type { ClaimFacts } from '../observed.ts'
 import type { Facts } from './facts.ts'
 import type { MemberView } from './members.ts'
+import { needsCompany } from '../placement/due-moves.ts'
 
 type Storage = RaftClusterSpec['storage']
 
@@ -148,7 +149,7 @@ export function wantedReplicas(facts: Facts): number {
   const { replicas } = facts.cluster.spec
   const [first] = facts.views
   if (replicas !== 1 || first === undefined || !mayMove(facts)) return replicas
-  return needsNewVolume(facts, first) ? MOVING_REPLICAS : replicas
+  return needsNewVolume(facts, first) || needsCompany(facts, first) ? MOVING_REPLICAS : replicas
 }
 
 /** True if a new volume would match the spec. */

@@ -1,7 +1,7 @@
 // The client pods' part of a rollout. Kubernetes replaces them, but only the first until the
 // operator has found that one sound (docs/decisions/operator.md#0087). They follow the voters.
 
-import type { ClientTrial } from '../../api/crd-types.gen.ts'
+import type { ClientTrial, OperationStatus } from '../../api/crd-types.gen.ts'
 import { isSameJson } from '../../api/canonical.ts'
 import { clientsName, PORTS } from '../../api/names.ts'
 import { applicationFailure } from '../facts/application.ts'
@@ -110,6 +110,20 @@ export function isClientRolloutNeeded(facts: Facts): boolean {
   if (outdated.length > 0) return true
   if (firstFault(facts) === undefined) return false
   return updated.some((client) => keepsFailing(facts, client, clientFailure(facts, client)))
+}
+
+/** False for a rollout of plain voters alone, which need not wait for the trial of an image. */
+export function concernsClients(
+  facts: Facts,
+  { member, startedAt = '' }: OperationStatus,
+): boolean {
+  const { clients: tier, cluster, observed } = facts
+  if (tier === undefined || tier.isBehind || isClientRolloutNeeded(facts)) return true
+  if (observed.pods.some((pod) => pod.applicationVersion !== undefined)) return true
+  const wasUpdated = tier.updated.some(
+    ({ pod }) => Date.parse(pod.createdAt ?? '') < Date.parse(startedAt),
+  )
+  return !wasUpdated || member === clientsName(cluster.metadata.name)
 }
 
 /** Returns what a rollout waits for among the client pods, or undefined if they are done. */

@@ -13,6 +13,8 @@ import type { Facts } from '../facts/facts.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
 import type { RosterEntry } from '../facts/roster.ts'
 import { replicasOf } from './wanted.ts'
+import { isUnschedulable } from '../placement/due-moves.ts'
+import { volumeMisfitOf } from '../placement/fit.ts'
 
 /** The data directory states on which a new member cannot start. */
 const UNUSABLE_STATES: ReadonlySet<string> = new Set([
@@ -90,7 +92,8 @@ function prepare(facts: Facts, newMember: NewMember, { pod, claim }: Found): Adv
     return undefined
   }
   const isLeft = pod === undefined && !hasPlace
-  const isUnusable = claim.phase === 'Lost' || claim.stranded !== undefined
+  const isUnusable =
+    claim.phase === 'Lost' || claim.stranded !== undefined || isShutOut(facts, view)
   const isOfLostCluster =
     state === 'ForeignCluster' && facts.cluster.status.recovery?.phase === 'Growing'
   const isOld =
@@ -98,8 +101,10 @@ function prepare(facts: Facts, newMember: NewMember, { pod, claim }: Found): Adv
     isUnusable ||
     isOfLostCluster ||
     UNUSABLE_STATES.has(state ?? '')
-  if (!isLeft && !isOld)
-    return waiting(step, 'waiting for its pod to report the state of its volume', name)
+  if (!isLeft && !isOld) {
+    const why = view && isUnschedulable(view) ? `: ${view.message}` : ''
+    return waiting(step, `waiting for its pod to report the state of its volume${why}`, name)
+  }
   // Delete nothing unless the leader has confirmed the membership in this reconcile.
   if (!facts.isRosterCurrent) return waiting(step, 'waiting for a confirmed leader', name)
   const alarm = corruptAlarmOf(facts.electorate.leader?.member)
@@ -107,6 +112,18 @@ function prepare(facts: Facts, newMember: NewMember, { pod, claim }: Found): Adv
   const message = `deleting ${claim.name}, which belongs to a removed member`
   const action = { type: 'deleteClaim', name: claim.name, uid: claim.uid } as const
   return acting(step, message, name, action)
+}
+
+/**
+ * True if a member without a vote was evicted and cannot return to its volume. A volume that was
+ * unusable from the start stays, because the next one would be no better.
+ */
+function isShutOut(facts: Facts, view: MemberView | undefined): boolean {
+  if (view?.claim?.nodeTerms === undefined || view.isVoter || !isUnschedulable(view)) return false
+  const { pod, claim } = view
+  const wasEvicted = Date.parse(pod?.createdAt ?? '') > Date.parse(claim.createdAt ?? '')
+  const kind = volumeMisfitOf(facts, view)?.kind
+  return wasEvicted && (claim.stranded !== undefined || kind === 'cordon' || kind === 'rule')
 }
 
 /** A deleted claim disappears only when no pod uses it. */
@@ -150,6 +167,7 @@ function follow(
   const { name, ordinal } = learner
   const view = facts.views.find((one) => one.name === name)
   const report = view?.report
+  if (isShutOut(facts, view)) return drop(facts, learner, 'its pod cannot return to its volume')
   if (view === undefined || report === undefined || !view.isFresh) {
     return waiting('StartPod', describeUnresponsive(view, ordinal, facts), name)
   }

@@ -2,6 +2,7 @@
 // recorded in the status before its first action, and runs to its end even if the spec changes.
 // Only scaling can be reversed, and only a recovery aborts another operation. A rollout that waits
 // for client pods makes way, as does scaling for a broken program's rollout, and starts again later.
+// An operation that waits for a member makes way for that member's move.
 // Nothing in this directory does I/O.
 
 import { defined } from '../../../../lib/defined.ts'
@@ -34,6 +35,9 @@ import { isForeign } from './renderer.ts'
 import { type Versions, versionsOf } from './revision.ts'
 import { advanceScaleDown, advanceScaleUp, retargeted, scaleNeeded } from './scale.ts'
 import { versionIn } from '../facts/written-for.ts'
+import { isMove } from '../../api/move.ts'
+import { isUnschedulable } from '../placement/due-moves.ts'
+import { nextMove } from './move.ts'
 
 export interface Work {
   /** The operation for the status. Undefined if none is running. */
@@ -169,8 +173,27 @@ function continueOperation(facts: Facts, latched: OperationStatus): Work {
 /** Returns the operation that goes first. The recorded one starts again afterwards. */
 function passingOperationOf(facts: Facts, latched: OperationStatus): Requested | undefined {
   if (mustInterrupt(facts, latched)) return { type: 'Rollout' }
+  const move = passingMoveOf(facts, latched)
+  if (move !== undefined) return move
   if (latched.type !== 'Rollout' || !mayMakeWay(facts, latched)) return undefined
   return facts.cluster.spec.replicas === 0 ? { type: 'Hibernate' } : voterChangeOf(facts)
+}
+
+/** In these steps an operation only waits for members, and has left nothing half done. */
+const WAITING_STEPS = new Set([
+  'AwaitGate',
+  'AwaitNode',
+  'TransferLeadership',
+  'Verify',
+  'WaitReady',
+  'RollClients',
+])
+
+/** The recorded operation may be waiting for the very member that has to move. */
+function passingMoveOf(facts: Facts, latched: OperationStatus): Requested | undefined {
+  if (isMove(latched) || latched.type === 'Recover' || !WAITING_STEPS.has(latched.step))
+    return undefined
+  return nextMove(facts, ({ member }) => latched.step === 'AwaitNode' || isUnschedulable(member))
 }
 
 /** Returns the same object if the recorded operation needs no change. */
@@ -228,7 +251,7 @@ function begin(facts: Facts): Work {
   const deferred = deferredOf(loss, blocker)
   const requested: Requested | undefined = isRolloutNeeded(facts)
     ? { type: 'Rollout' }
-    : voterChangeOf(facts)
+    : (voterChangeOf(facts) ?? nextMove(facts))
   if (requested === undefined) return { ...idle(replacements), ...deferred }
   const operation = { ...requested, step: 'Begin', startedAt: now }
   return { ...started(facts, operation, replacements), ...deferred }
@@ -311,8 +334,8 @@ function advanceOf(facts: Facts, operation: OperationStatus): Advance {
 function inStep(facts: Facts, operation: OperationStatus, advance: Advance): OperationStatus {
   const { observed } = facts
   const { step, member } = advance
-  // A replacement concerns the same member in all its steps.
-  const about = operation.type === 'Replace' ? operation.member : member
+  // A replacement or a move concerns the same member in all its steps.
+  const about = operation.type === 'Replace' || isMove(operation) ? operation.member : member
   const isSame = operation.step === step && operation.member === about
   const { member: _, ...rest } = operation
   const refusalText = observed.refusal === undefined ? '' : ` (${observed.refusal.message})`

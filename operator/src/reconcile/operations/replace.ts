@@ -12,7 +12,9 @@ import type { MemberView } from '../facts/members.ts'
 import type { Facts } from '../facts/facts.ts'
 import { learnersOf, type RosterEntry, votersOf } from '../facts/roster.ts'
 import { promote } from './scale.ts'
-import { secondsSince } from '../facts/time.ts'
+import { secondsSince, timeAfter } from '../facts/time.ts'
+import { lostAt } from '../facts/member-problem.ts'
+import { requestFor } from '../../api/move.ts'
 
 const HOUR_SECONDS = 3600
 
@@ -39,6 +41,10 @@ export function lossOf(facts: Facts): Loss | undefined {
   return undefined
 }
 
+export function isLost(facts: Facts, member: MemberView): boolean {
+  return reasonOf(facts, member) !== undefined
+}
+
 function reasonOf(facts: Facts, member: MemberView): Loss['reason'] | undefined {
   const { claim, report, isFresh, name } = member
   const identities = facts.roster.entries.filter((entry) => entry.name === name)
@@ -59,10 +65,12 @@ function reasonOf(facts: Facts, member: MemberView): Loss['reason'] | undefined 
 function isLeftOnNode({ cluster, observed }: Facts, member: MemberView): boolean {
   const { claim, pod, report, name } = member
   if (claim?.stranded === undefined || report !== undefined || pod?.node !== undefined) return false
-  const before = cluster.status.members?.find((other) => other.name === name)
-  if (before === undefined || before.healthy) return false
-  const seconds = secondsSince(observed, before.lastTransitionTime)
-  return seconds >= cluster.spec.selfHeal.unreachableSeconds
+  // A new operator process does not wait again for a replacement that has begun.
+  const { operation, replacements } = cluster.status
+  const isBegun = operation?.type === 'Replace' && operation.member === name
+  if (isBegun && operation.volume === claim.uid && replacements?.at(-1)?.reason === 'NodeGone')
+    return true
+  return observed.now >= lostAt(observed, claim)
 }
 
 /** Returns what blocks this replacement, or undefined if it can start. */
@@ -82,13 +90,16 @@ export function isBlockedOnlyByJoin(facts: Facts, loss: Loss): boolean {
 function refusalOf(facts: Facts, { member, reason }: Loss): Blocker | undefined {
   const { cluster } = facts
   const { mode, maxReplacementsPerHour } = cluster.spec.selfHeal
-  const approval = `${member.name}@${member.entry?.incarnation ?? 1}`
+  const approval = requestFor(member.name, member.entry?.incarnation)
   const isApproved = cluster.metadata.annotations?.[REPLACE_ANNOTATION] === approval
   if (reason !== 'Unfinished' && !isApproved) {
     const how = `approve it with the annotation ${REPLACE_ANNOTATION}=${approval}`
     if (mode === 'Manual') return blocker('Manual', `spec.selfHeal.mode is Manual; ${how}`)
-    if (recentReplacements(facts).length >= maxReplacementsPerHour) {
-      const limit = `spec.selfHeal.maxReplacementsPerHour (${maxReplacementsPerHour}) is reached`
+    const recent = recentReplacements(facts)
+    if (recent.length >= maxReplacementsPerHour) {
+      const expiring = recent[recent.length - maxReplacementsPerHour]
+      const end = expiring ? ` until ${timeAfter(expiring.startedAt, HOUR_SECONDS)}` : ''
+      const limit = `spec.selfHeal.maxReplacementsPerHour (${maxReplacementsPerHour}) is reached${end}`
       return blocker('ReplacementLimit', `${limit}; ${how}`)
     }
   }

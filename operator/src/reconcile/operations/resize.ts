@@ -31,9 +31,12 @@ import {
 import { type Advance, type Advancing, DONE, waiting } from './advance.ts'
 import { joinOf } from './join.ts'
 import { isForeign } from './renderer.ts'
-import { restartMember, isRolloutNeeded } from './rollout.ts'
+import { restartMember, isRolloutNeeded, roll } from './rollout.ts'
 import { missingOf, promote, removeVoter, scaleNeeded } from './scale.ts'
 import { isTemplateApplied } from './wanted.ts'
+import { isMove } from '../../api/move.ts'
+import { advanceMove } from './move.ts'
+import { outdatedPods } from './revision.ts'
 
 const SOON_SECONDS = 0.25
 
@@ -132,6 +135,7 @@ export const advanceResize: Advancing = (facts, operation) => {
   }
   const [moving] = missingOf(facts, operation.toReplicas ?? 0)
   if (moving !== undefined) return moveIn(facts, moving, operation)
+  if (isMove(operation)) return advanceMove(facts, operation)
   // Between two members, any other operation takes priority. The resize later resumes from the
   // observed state.
   const isOtherDue =
@@ -159,6 +163,15 @@ function moveIn(facts: Facts, ordinal: number, operation: OperationStatus): Adva
   const claim = facts.observed.claims.find((one) => one.ordinal === ordinal)
   const isOld =
     claim !== undefined && mayMove(facts) && needsNewVolume(facts, { claim, pod: undefined })
+  // No rollout runs meanwhile, and the template may be why the new member does not start.
+  const outdated = outdatedPods(facts)?.find((pod) => pod.ordinal === ordinal && !pod.isTerminating)
+  if (
+    outdated !== undefined &&
+    claim?.uid !== operation.volume &&
+    outdated.container !== 'running'
+  ) {
+    return roll(outdated, 'it does not run')
+  }
   const join = joinOf(facts, ordinal, isOld ? { ...operation, volume: claim.uid } : operation)
   return join.kind === 'underWay' ? join.advance : promote(facts, [join.learner])
 }

@@ -8,7 +8,12 @@ import { clientsName } from '../../api/names.ts'
 import type { OperationStatus } from '../../api/crd-types.gen.ts'
 import type { PodFacts } from '../observed.ts'
 import { acting, type Advance, type Advancing, denied, DONE, waiting } from './advance.ts'
-import { awaitingClients, doClientsGoFirst, isClientRolloutNeeded } from './client-rollout.ts'
+import {
+  awaitingClients,
+  concernsClients,
+  doClientsGoFirst,
+  isClientRolloutNeeded,
+} from './client-rollout.ts'
 import { applicationProblem } from '../facts/application.ts'
 import type { Facts } from '../facts/facts.ts'
 import { isOverdue } from './deadline.ts'
@@ -20,6 +25,8 @@ import { outdatedPods, updateRevision } from './revision.ts'
 import { transferLeadership } from './scale.ts'
 import { votersOf } from '../facts/roster.ts'
 import { secondsSince } from '../facts/time.ts'
+import { moveCommand } from '../../api/move.ts'
+import { volumeMisfitOf } from '../placement/fit.ts'
 
 const LEADERLESS_SECONDS = 30
 
@@ -53,14 +60,14 @@ export function mustInterrupt(facts: Facts, scaling: OperationStatus): boolean {
   return hasOldProgram === true && isOverdue(facts, scaling)
 }
 
-export const advanceRollout: Advancing = (facts) => {
+export const advanceRollout: Advancing = (facts, operation) => {
   if (facts.cluster.spec.update.strategy !== 'Rolling') return DONE
   const outdated = outdatedPods(facts)
   if (outdated === undefined) return waiting('Prepare', 'waiting for the StatefulSet controller')
   const terminating = facts.observed.pods.find(({ isTerminating }) => isTerminating)
   if (terminating !== undefined)
     return waiting('WaitReady', whyStillTerminating(facts, terminating), terminating.name)
-  const ofClients = awaitingClients(facts)
+  const ofClients = concernsClients(facts, operation) ? awaitingClients(facts) : undefined
   if (ofClients !== undefined && doClientsGoFirst(facts)) return ofClients
   // An image that looks broken is not given even to a pod that is down.
   const suspect = facts.members.find((member) => isSuspect(facts, member))
@@ -177,6 +184,8 @@ export function restartMember(
   reason: string,
 ): Advance {
   const { name } = member
+  const pinned = whyPinned(facts, member)
+  if (pinned !== undefined) return waiting('AwaitNode', pinned, name)
   const voters = votersOf(facts.roster).map((entry) => entry.name)
   // A single member can never be spared, so it restarts regardless.
   if (voters.length <= 1) return roll(pod, reason)
@@ -194,7 +203,14 @@ export function restartMember(
   return roll(pod, reason)
 }
 
-function roll({ name, uid }: PodFacts, reason: string): Advance {
+/** Says why a healthy member keeps its pod: a new one would find no node. */
+export function whyPinned(facts: Facts, member: MemberView): string | undefined {
+  const misfit = member.healthy ? volumeMisfitOf(facts, member) : undefined
+  if (misfit === undefined) return undefined
+  return `it is not restarted, because ${misfit.message}; undo that, or run ${moveCommand(facts.cluster, member.name)}`
+}
+
+export function roll({ name, uid }: PodFacts, reason: string): Advance {
   const action = { type: 'replacePod', name, uid, reason, isRollout: true } as const
   return acting('RollPod', `recreating its pod: ${reason}`, name, action)
 }

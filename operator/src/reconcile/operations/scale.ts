@@ -157,14 +157,16 @@ export function removeVoter(
     readonly voter: RosterEntry
     readonly message: string
     readonly isBest: (member: MemberView) => boolean
+    /** False for a member that is down anyway, so that the others need only keep the quorum. */
+    readonly isPlanned?: boolean
   },
 ): Advance {
-  const { voter, message, isBest } = options
+  const { voter, message, isBest, isPlanned = true } = options
   const { name, raftId } = voter
   const voters = votersOf(facts.roster)
     .filter((entry) => entry.raftId !== raftId)
     .map((entry) => entry.name)
-  const blockedBy = mayDisrupt(facts, { subject: name, voters, isPlanned: true })
+  const blockedBy = mayDisrupt(facts, { subject: name, voters, isPlanned })
   if (facts.electorate.leader?.member.name === name) {
     return transferLeadership(facts, { name, blockedBy, isBest })
   }

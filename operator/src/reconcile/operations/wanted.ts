@@ -44,7 +44,7 @@ export function renderContextOf(
     initialCount,
     renderer,
     configuration: configurationOf(facts),
-    ...defined({ servedBy: servedBy(facts) }),
+    ...defined({ servedBy: servedBy(facts), podsKept: podsKept(operation) }),
   }
   const draining = observed.pods.flatMap(({ name, isDraining }) => (isDraining ? name : []))
   const contents = {
@@ -57,6 +57,15 @@ export function renderContextOf(
   const context = { ...base, membership: { ...contents, epoch } }
   const isStopped = isHibernated && !isDraining(operation)
   return { ...context, replicas: isStopped ? 0 : podCount(facts, operation, context) }
+}
+
+/**
+ * The budget counts a pod as ready for seconds after its member was removed. An eviction at that
+ * moment would take one of the two voters that are left, and the quorum with it.
+ */
+function podsKept(operation: OperationStatus | undefined): number | undefined {
+  const isChanging = operation?.type === 'ResizeStorage' && operation.member !== undefined
+  return isChanging && operation.step !== 'AwaitNode' ? operation.toReplicas : undefined
 }
 
 /** A plain voter is ready without a program, so the Service must never select one. */

@@ -16,6 +16,9 @@ import { absenceOf } from './absence.ts'
 import { dataEvents } from './data-events.ts'
 import { isBeingRestarted } from './restarts.ts'
 import { oomText, wasKilledRecently } from '../facts/member-problem.ts'
+import { isMove } from '../../api/move.ts'
+import { dueMoves } from '../placement/due-moves.ts'
+import { noticeEvents } from './notices.ts'
 
 export function eventsOf(model: Model, after: RaftClusterStatus): readonly PlannedEvent[] {
   const before = model.cluster.status
@@ -26,6 +29,8 @@ export function eventsOf(model: Model, after: RaftClusterStatus): readonly Plann
       ? []
       : [
           ...operationEvents(model, after),
+          ...moveEvents(model),
+          ...noticeEvents(model, after),
           ...dataEvents(model, after),
           ...leaderEvents(before, after),
           ...quorumEvents(before, after),
@@ -159,6 +164,26 @@ function operationEvents(model: Model, after: RaftClusterStatus): readonly Plann
   return events
 }
 
+function moveEvents(model: Model): readonly PlannedEvent[] {
+  const { operation, ended } = model.work
+  const move = operation ?? ended
+  const member = model.members.find(({ name }) => name === move?.member)
+  if (move === undefined || member === undefined || !isMove(move)) return []
+  const { name, claim, pod } = member
+  if (move === ended) {
+    const where = pod?.node === undefined ? '' : ` on node ${pod.node}`
+    const event =
+      claim?.uid === move.volume
+        ? normal('OperationCancelled', 'Move', `${name} stays${where} for now`)
+        : normal('MoveCompleted', 'Move', `${name} has joined again${where}`)
+    return [at(event, move)]
+  }
+  if (isMove(model.cluster.status.operation)) return []
+  return dueMoves(model)
+    .filter((due) => due.member === member)
+    .map(({ why }) => at(normal('MoveStarted', 'Move', `${name} moves, because ${why}`), move))
+}
+
 /** Reports a spec change that must wait for the running operation. */
 function deferralEvents(model: Model): readonly PlannedEvent[] {
   const { work, cluster } = model
@@ -233,7 +258,8 @@ function memberEvents(model: Model, after: RaftClusterStatus): PlannedEvent[] {
   return (after.members ?? []).flatMap(({ name, healthy, reason, message }) => {
     const old = before.members?.find((member) => member.name === name)
     if (healthy || old === undefined) return []
-    const wasMissed = !old.healthy && !wasPlanned
+    // A member that was only starting or stopping has not been reported yet.
+    const wasMissed = !old.healthy && !wasPlanned && !STARTING_REASONS.has(old.reason)
     if (wasMissed && reason === old.reason) return []
     const text = `${name}: ${message ?? reason ?? 'it does not serve'}`
     const special = MEMBER_EVENTS[reason ?? '']

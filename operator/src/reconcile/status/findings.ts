@@ -10,7 +10,7 @@ import { withRotation } from '../steps/client-user.ts'
 import { deletionStep, isDeletionHeld } from '../steps/deletion.ts'
 import { isOverdue } from '../operations/deadline.ts'
 import { laggards, membersHealthy } from './health.ts'
-import { hasJustStarted } from '../facts/member-problem.ts'
+import { failedNodeOf, hasJustStarted } from '../facts/member-problem.ts'
 import { describeMembers } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { monitoringReady } from '../steps/monitoring.ts'
@@ -27,6 +27,7 @@ import { nearlyFull, outOfSpace } from './space.ts'
 import { tlsReady } from '../tls/tls-ready.ts'
 import { upToDate } from './up-to-date.ts'
 import { secondsSince } from '../facts/time.ts'
+import { isMove } from '../../api/move.ts'
 
 type Degradation = Pick<FindingOf<'Degraded'>, 'reason' | 'message'>
 
@@ -104,8 +105,11 @@ function isUnobserved(model: Model): boolean {
   )
 }
 
-/** A known outage goes on while the containers that have just started are still silent. */
-function silentCount({ members, observed, cluster }: Model): number {
+/**
+ * A known outage goes on while the containers that have just started are still silent. A pod on a
+ * failed node only seems to run, unless a voter that serves shows otherwise.
+ */
+function silentCount({ members, observed, cluster, electorate }: Model): number {
   const wasOut = conditionOf(cluster.status.conditions, 'QuorumAvailable')?.status === 'False'
   return members.filter(
     ({ isVoter, pod, report }) =>
@@ -113,6 +117,7 @@ function silentCount({ members, observed, cluster }: Model): number {
       report === undefined &&
       pod?.container === 'running' &&
       !pod.isTerminating &&
+      (electorate.healthy > 0 || failedNodeOf(observed, pod) === undefined) &&
       !(wasOut && hasJustStarted(observed, pod)),
   ).length
 }
@@ -128,7 +133,7 @@ function quorumAvailable(model: Model, health: ClusterHealth): FindingOf<'Quorum
     const unhealthy = model.members.filter(({ healthy, isVoter }) => !healthy && isVoter)
     if (health.cause === 'noQuorum') {
       const missing = unhealthy.filter(({ report }) => report?.state !== 'running')
-      const message = `${responding} of ${voters} voters answer, ${quorum} are needed: ${describeMembers(missing)}`
+      const message = `${failedNodesText(model)}${responding} of ${voters} voters answer, ${quorum} are needed: ${describeMembers(missing)}`
       return { type, status: 'False', reason: 'QuorumLost', message }
     }
     const message = `${responding} of ${voters} voters answer; they have no leader that serves${unhealthy.length === 0 ? '' : `: ${describeMembers(unhealthy)}`}`
@@ -137,7 +142,11 @@ function quorumAvailable(model: Model, health: ClusterHealth): FindingOf<'Quorum
   if (isUnobserved(model)) {
     const who =
       responding === 0 ? 'no member answers' : `only ${responding} of ${voters} voters answer`
-    const message = `${who} the operator, although ${responding + silentCount(model)} of ${voters} run`
+    const silent = new Set(
+      model.members.flatMap(({ report, pod }) => (report ? [] : (pod?.node ?? []))),
+    )
+    const suspect = silent.size === 1 ? `node ${[...silent].join()} may have failed: ` : ''
+    const message = `${suspect}${who} the operator, although ${responding + silentCount(model)} of ${voters} run`
     return { type, status: 'Unknown', reason: 'Unobserved', message }
   }
   if (serves && leader !== undefined) {
@@ -146,6 +155,13 @@ function quorumAvailable(model: Model, health: ClusterHealth): FindingOf<'Quorum
   }
   const message = `${responding} of ${voters} voters answer and are electing a leader`
   return { type, status: 'True', reason: 'Electing', message }
+}
+
+function failedNodesText({ observed: { nodes = [] } }: Model): string {
+  return nodes
+    .filter(({ state }) => state !== 'Ready')
+    .map(({ name, state }) => `node ${name} is ${state === 'Gone' ? 'gone' : 'not ready'}; `)
+    .join('')
 }
 
 function progressing(model: Model): FindingOf<'Progressing'> {
@@ -202,13 +218,14 @@ function progressOf(operation: OperationStatus, model: Model): FindingOf<'Progre
   const size = fromReplicas === undefined ? '' : ` from ${fromReplicas} to ${toReplicas}`
   const later = deferredChangeOf(model)
   const then = later === undefined ? '' : `; ${later} comes after it`
-  const message = `${operation.type}${size}, ${step}: ${operation.message ?? ''}${then}${wayOut(operation, model)}`
+  const message = `${isMove(operation) ? 'Move' : operation.type}${size}, ${step}: ${operation.message ?? ''}${then}${wayOut(operation, model)}`
   if (isOverdue(model, operation)) {
     const deadline = model.cluster.spec.update.progressDeadlineSeconds
     const stalled = `for more than ${deadline} s in one step; ${message}`
     return { type, status: 'False', reason: 'Stalled', message: stalled }
   }
-  return { type, status: 'True', reason: PROGRESS[operation.type] ?? 'Scaling', message }
+  const reason = isMove(operation) ? 'Moving' : (PROGRESS[operation.type] ?? 'Scaling')
+  return { type, status: 'True', reason, message }
 }
 
 /** Says how the wait for a pod of a new image ends if that pod does not recover. */

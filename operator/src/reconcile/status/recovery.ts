@@ -30,7 +30,8 @@ export function recoveryRequired(model: Model): FindingOf<'RecoveryRequired'> {
   }
   // The roster still lists a member that was just removed, as long as no other member answers.
   const { operation } = model.work
-  const leaving = operation?.type === 'ScaleDown' ? operation.member : undefined
+  const isRemoving = operation?.type === 'ScaleDown' || operation?.type === 'ResizeStorage'
+  const leaving = isRemoving ? operation.member : undefined
   const removed = members.find(
     ({ name, isVoter, reason }) => isVoter && reason === 'Tombstoned' && name === leaving,
   )

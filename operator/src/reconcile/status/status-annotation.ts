@@ -11,6 +11,7 @@ import { MEMBERSHIP, STATEFUL_SET } from '../../resources/children.ts'
 import { type Action, isHeld, STATUS_ANNOTATION } from '../actions.ts'
 import type { Observed } from '../observed.ts'
 import { type Facts, recordedMembership } from '../facts/facts.ts'
+import { isMove } from '../../api/move.ts'
 
 /** Returns the annotation's value, in the form `FINGERPRINT JSON`. */
 export function statusAnnotationOf({ metadata }: RaftCluster, status: RaftClusterStatus): string {
@@ -50,7 +51,7 @@ function markOf(uid: string, text: string): string {
 function beginningOf(operation: OperationStatus | undefined): OperationStatus | undefined {
   if (operation === undefined) return undefined
   const { step: _step, stepStartedAt: _since, message: _message, member, ...begun } = operation
-  const isAboutOne = operation.type === 'Replace' && member !== undefined
+  const isAboutOne = (operation.type === 'Replace' || isMove(operation)) && member !== undefined
   return { ...begun, ...(isAboutOne ? { member } : {}), step: 'Begin' }
 }
 

@@ -39,6 +39,10 @@ import { updateRevision } from '../operations/revision.ts'
 import { scaleNeeded } from '../operations/scale.ts'
 import { certificateStatuses } from '../tls/tls-ready.ts'
 import { lowSpaceOf } from './space.ts'
+import { isMove } from '../../api/move.ts'
+import { improvementOf } from '../placement/improvement.ts'
+import { noticesOf } from './notices.ts'
+import { placementStatus } from './placement.ts'
 
 /**
  * These are the limits of the CRD, which rejects a status that exceeds them. The texts come from
@@ -63,6 +67,7 @@ export function deriveStatus(model: Model): RaftClusterStatus {
     revision === undefined
       ? cluster.status.updatedReplicas
       : observed.pods.filter((pod) => pod.revision === revision).length
+  const better = improvementOf(model)
   const readyReplicas = Math.max(0, electorate.healthy - unreadyPrograms(model).length)
   return defined({
     observedGeneration: generation,
@@ -86,6 +91,8 @@ export function deriveStatus(model: Model): RaftClusterStatus {
     assignedIds: observed.options.assignedIds,
     ...dataStatus(model),
     membershipEpoch: epochOf(model),
+    placement: placementStatus(model, better),
+    notices: noticesOf(model, better),
     leader: leaderOf(model),
     operation: operationOf(model),
     replacements: work.replacements.length === 0 ? undefined : work.replacements,
@@ -165,7 +172,7 @@ function readyWithQuorum(model: Model, find: (type: Finding['type']) => Finding)
     const message = `${model.electorate.voters} members vote, and spec.replicas is ${replicas}`
     return { type, status, reason: 'Scaling', message }
   }
-  const underWay = UNDER_WAY[operation?.type ?? '']
+  const underWay = isMove(operation) ? 'Moving' : UNDER_WAY[operation?.type ?? '']
   if (underWay !== undefined) return blocked(underWay, find('Progressing'))
   const update = find('UpToDate')
   if (update.status === 'False') return blocked('RolloutPending', update)
@@ -303,7 +310,7 @@ function memberStatus(member: MemberView, model: Model): MemberStatus {
   return defined({
     name,
     raftId: report?.memberId ?? before?.raftId,
-    incarnation: report?.incarnation ?? before?.incarnation,
+    incarnation: report?.incarnation ?? member.entry?.incarnation ?? before?.incarnation,
     // The member may still believe that it leads, but no majority confirms that.
     role: absence !== undefined ? 'Stopped' : isUnconfirmed ? 'Unknown' : member.role,
     healthy,

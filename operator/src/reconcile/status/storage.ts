@@ -7,6 +7,7 @@ import { type MemberView, namesOf } from '../facts/members.ts'
 import { isClaimTemplateOutdated, needOf, type VolumeNeed } from '../facts/volumes.ts'
 import type { Model } from '../steps/model.ts'
 import { quotaWarning } from './quota.ts'
+import { isMove } from '../../api/move.ts'
 
 const type = 'StorageReady'
 
@@ -88,6 +89,7 @@ function resizeOf(model: Model): Pick<FindingOf<'StorageReady'>, 'reason' | 'mes
   const message = `${namesOf(growing)}: the volume has still to grow to ${size}${errors.join('')}`
   if (growing.length > 0)
     return { reason: mounted.length > 0 ? 'FileSystemResizePending' : 'Resizing', message }
-  if (!isClaimTemplateOutdated(model) && work.operation?.type !== 'ResizeStorage') return undefined
+  const isResizing = work.operation?.type === 'ResizeStorage' && !isMove(work.operation)
+  if (!isClaimTemplateOutdated(model) && !isResizing) return undefined
   return { reason: 'Resizing', message: 'the last change of spec.storage is being applied' }
 }

@@ -784,6 +784,17 @@ spec:
             description: >-
               For five minutes a member has not answered, or is parked. `kubectl describe raftclusters -A` says which and why.
             runbook_url: docs/alerts.md#raftbasememberdown
+        - alert: RaftbasePoorPlacement
+          expr: max by (namespace, name) (raftbase_operator_cluster_placement_info{could_survive=~"Node|Zone"}) > 0
+          for: 30m
+          labels:
+            severity: warning
+          annotations:
+            summary: One node or zone can stop RaftCluster {{ $labels.namespace }}/{{ $labels.name }}
+            description: >-
+              It holds a majority of the members, although there are other nodes. Move the member that the event PoorPlacement
+              names, or set spec.selfHeal.moveMembers.
+            runbook_url: docs/alerts.md#raftbasepoorplacement
         - alert: RaftbaseLearnerStuck
           expr: max by (namespace, name) (raftbase_operator_cluster_members{role=~"Learner|Joining"}) > 0
           for: 30m

@@ -238,9 +238,9 @@ metadata:
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: raftbase-operator
   annotations:
-    raftbase.io/renderer: "5"
-    raftbase.io/template: "06771e3819059641"
-    raftbase.io/applied: 58e30dfe0f330fcf
+    raftbase.io/renderer: "6"
+    raftbase.io/template: f38d6d5e1fb78902
+    raftbase.io/applied: 4ec1f2d5190c7db8
     raftbase.io/version: 0.1.0
     raftbase.io/storage: 8Gi
   ownerReferences:
@@ -274,7 +274,7 @@ spec:
         app.kubernetes.io/managed-by: raftbase-operator
       annotations:
         kubectl.kubernetes.io/default-container: member
-        raftbase.io/renderer: "5"
+        raftbase.io/renderer: "6"
     spec:
       serviceAccountName: demo-member
       automountServiceAccountToken: false
@@ -298,6 +298,13 @@ spec:
                     app.kubernetes.io/name: raftbase
                     raftbase.io/cluster: demo
                 topologyKey: kubernetes.io/hostname
+            - weight: 50
+              podAffinityTerm:
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: raftbase
+                    raftbase.io/cluster: demo
+                topologyKey: topology.kubernetes.io/zone
       containers:
         - name: member
           image: raftbase/member:0.1.0

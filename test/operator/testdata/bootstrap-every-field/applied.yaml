@@ -295,9 +295,9 @@ metadata:
     app.kubernetes.io/part-of: raftbase
     app.kubernetes.io/managed-by: raftbase-operator
   annotations:
-    raftbase.io/renderer: "5"
-    raftbase.io/template: 7c9b01fc7dca0665
-    raftbase.io/applied: 326751f9ef6c7d75
+    raftbase.io/renderer: "6"
+    raftbase.io/template: b6c9866dc2a25d2f
+    raftbase.io/applied: 8c2999d314c1c03c
     raftbase.io/version: 0.1.0
     raftbase.io/storage: 20Gi fast
   ownerReferences:
@@ -333,7 +333,7 @@ spec:
       annotations:
         note: x
         kubectl.kubernetes.io/default-container: member
-        raftbase.io/renderer: "5"
+        raftbase.io/renderer: "6"
     spec:
       serviceAccountName: demo-member
       automountServiceAccountToken: false
@@ -367,6 +367,14 @@ spec:
                   app.kubernetes.io/name: raftbase
                   raftbase.io/cluster: demo
               topologyKey: kubernetes.io/hostname
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 50
+              podAffinityTerm:
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: raftbase
+                    raftbase.io/cluster: demo
+                topologyKey: topology.kubernetes.io/zone
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone

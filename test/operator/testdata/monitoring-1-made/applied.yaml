@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: 5cd92975780c1157
+    raftbase.io/applied: 0f5c16f79ed259f2
 spec:
   groups:
     - name: raftbase.clusters
@@ -100,6 +100,20 @@ spec:
             description: For five minutes a member has not answered, or is parked. `kubectl
               describe raftclusters -A` says which and why.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasememberdown
+        - alert: RaftbasePoorPlacement
+          expr: max by (namespace, name)
+            (raftbase_operator_cluster_placement_info{namespace="prod",name="demo",could_survive=~"Node|Zone"})
+            > 0
+          for: 30m
+          labels:
+            severity: warning
+          annotations:
+            summary: One node or zone can stop RaftCluster {{ $labels.namespace }}/{{
+              $labels.name }}
+            description: It holds a majority of the members, although there are other nodes.
+              Move the member that the event PoorPlacement names, or set
+              spec.selfHeal.moveMembers.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasepoorplacement
         - alert: RaftbaseLearnerStuck
           expr: max by (namespace, name)
             (raftbase_operator_cluster_members{namespace="prod",name="demo",role=~"Learner|Joining"})
