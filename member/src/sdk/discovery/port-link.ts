@@ -3,6 +3,7 @@
 
 import type { Worker } from 'node:worker_threads'
 import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
+import { SerialTable } from '../../../../lib/serial-table.ts'
 import type { Listener, Reply, SendOptions, StreamingCall } from '../../client/channel.ts'
 import type { ClientDependencies } from '../../client/rpc-client.ts'
 import type { Link } from '../../client/silence-failover.ts'
@@ -32,6 +33,7 @@ interface LinkOwner {
 }
 
 interface LinkCall {
+  readonly id: number
   readonly request: PortRequest
   readonly listener: Listener
   readonly kind: 'repeatable' | 'write' | 'stream'
@@ -51,7 +53,8 @@ export class PortLink implements Link {
   readonly #port: PortChannel
   readonly #times: Times
   readonly #owner: LinkOwner
-  readonly #calls = new Set<LinkCall>()
+  readonly #calls = new SerialTable<LinkCall>()
+  #lastId = 0
   /** True while calls wait for the response to a probe. */
   #isHolding = false
   #isProbing = false
@@ -62,7 +65,7 @@ export class PortLink implements Link {
     this.#owner = owner
     this.watchdog = new Watchdog(this, times.timers, () => {
       const nowMs = times.clock.monotonicMs()
-      for (const call of this.#calls) if (nowMs >= call.lateAtMs) this.#ended(call, LATE)
+      for (const call of this.#calls.values()) if (nowMs >= call.lateAtMs) this.#ended(call, LATE)
       owner.onTick()
     })
   }
@@ -106,7 +109,7 @@ export class PortLink implements Link {
     this.receivedBytes++
     if (this.#isHolding) {
       this.#isHolding = false
-      for (const call of this.#calls) if (call.sent === undefined) this.#send(call)
+      for (const call of this.#calls.values()) if (call.sent === undefined) this.#send(call)
     }
     for (const message of unpack<Extract<FromMember, { id: number }>>(batch))
       this.#port.receive(message)
@@ -136,8 +139,15 @@ export class PortLink implements Link {
 
   #begin(request: PortRequest, kind: LinkCall['kind'], listener: Listener): LinkCall {
     const lateAtMs = this.#times.clock.monotonicMs() + (request.timeoutMs ?? Infinity) + GRACE_MS
-    const call: LinkCall = { request, listener, kind, lateAtMs, sent: undefined }
-    this.#calls.add(call)
+    const call: LinkCall = {
+      id: ++this.#lastId,
+      request,
+      listener,
+      kind,
+      lateAtMs,
+      sent: undefined,
+    }
+    this.#calls.add(call.id, call)
     this.token = request.token
     // A write that never left can go to another member, so a quiet thread must respond first.
     this.#isHolding ||= kind !== 'repeatable' && this.watchdog.isQuiet && this.watchdog.probe()
@@ -160,7 +170,7 @@ export class PortLink implements Link {
   }
 
   #endAll(ending: Status, isChosen: (call: LinkCall) => boolean): void {
-    for (const call of [...this.#calls].filter(isChosen)) this.#end(call, ending)
+    for (const call of this.#calls.values()) if (isChosen(call)) this.#end(call, ending)
   }
 
   #end(call: LinkCall, ending: Status): void {
@@ -169,7 +179,9 @@ export class PortLink implements Link {
   }
 
   #maybeCancel(call: LinkCall): boolean {
+    if (this.#calls.get(call.id) === undefined) return false
+    this.#calls.delete(call.id)
     call.sent?.cancel()
-    return this.#calls.delete(call)
+    return true
   }
 }

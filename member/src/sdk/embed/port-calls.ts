@@ -2,6 +2,7 @@
 // calls over the network. The number of unread messages is bounded, however long the program's
 // event loop is blocked.
 
+import { SerialTable } from '../../../../lib/serial-table.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { reasonOf } from '../../client/etcd-messages.ts'
 import type { Accept, Call, CallHandler } from '../../net/grpc/connection.ts'
@@ -34,7 +35,7 @@ interface PortOptions {
 /** An error in a call ends only that call. The member keeps running. */
 export class PortCalls {
   readonly #options: PortOptions
-  readonly #calls = new Map<number, PortCall>()
+  readonly #calls = new SerialTable<PortCall>()
 
   constructor(options: PortOptions) {
     this.#options = options
@@ -50,7 +51,7 @@ export class PortCalls {
 
   /** Cancels every call, because the program is gone. */
   close(): void {
-    for (const id of this.#calls.keys()) this.cancel(id)
+    for (const call of this.#calls.values()) this.#guard(call, () => call.close())
   }
 
   endAll(ending: Status): void {
@@ -60,7 +61,7 @@ export class PortCalls {
   begin(request: Extract<ToMember, { type: 'call' }>): void {
     const { accept } = this.#options
     const call = new PortCall(request, this.#options, () => this.#calls.delete(request.id))
-    this.#calls.set(request.id, call)
+    this.#calls.add(request.id, call)
     this.#guard(call, () => call.serve(accept, request.request))
   }
 

@@ -2,6 +2,7 @@
 // the program cannot delay other clients.
 
 import type { Worker } from 'node:worker_threads'
+import { SerialTable } from '../../../../lib/serial-table.ts'
 import type { Channel, StreamingCall, Listener, Reply, SendOptions } from '../../client/channel.ts'
 import { MEMBER_REMOVED } from '../../client/etcd-messages.ts'
 import { errorOf } from '../../client/failures.ts'
@@ -28,7 +29,7 @@ interface Waiting {
 
 export class PortChannel implements Channel {
   readonly #outbox: Outbox<ToMember>
-  readonly #calls = new Map<number, Waiting>()
+  #calls = new SerialTable<Waiting>()
   #lastId = 0
   isClosed = false
   isLeaderless = false
@@ -118,7 +119,7 @@ export class PortChannel implements Channel {
     this.failure ??= failure
     this.isClosed = true
     const waiting = [...this.#calls.values()]
-    this.#calls.clear()
+    this.#calls = new SerialTable()
     for (const { ended } of waiting) ended(STOPPED, undefined)
   }
 
@@ -129,7 +130,7 @@ export class PortChannel implements Channel {
   #begin(call: PortRequest, listener: Listener, ended: Waiting['ended']): number {
     const id = ++this.#lastId
     const { path, request, timeoutMs, token, requiresLeader, staysOpen = false } = call
-    this.#calls.set(id, { listener, ended, staysOpen, unreported: 0, isFlowing: true })
+    this.#calls.add(id, { listener, ended, staysOpen, unreported: 0, isFlowing: true })
     this.#outbox.send({
       type: 'call',
       id,
@@ -144,7 +145,9 @@ export class PortChannel implements Channel {
   }
 
   #cancel(id: number): void {
-    if (this.#calls.delete(id)) this.#outbox.send({ type: 'cancel', id })
+    if (this.#calls.get(id) === undefined) return
+    this.#calls.delete(id)
+    this.#outbox.send({ type: 'cancel', id })
   }
 
   #flow(id: number, isWanted: boolean): void {
