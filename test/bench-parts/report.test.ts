@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { findEtcd } from '../bench/compare/cluster/systems.ts'
+import { INSTANCES } from '../bench/compare/measures/instances.ts'
 import { DOCS, readPlan } from '../bench/compare/plan.ts'
 import { readResults, renderReport, updateReport } from '../bench/compare/report/files.ts'
 import type { Result } from '../bench/compare/results.ts'
@@ -66,12 +67,22 @@ describe('the report', () => {
       ofApplication('app-mirror', [100], [100], [], [4], [], [200]),
     ])['benchmarks.md']
     expect(page).toContain('| Reads from a mirror | A `Map` | 200/s | 0.5× (one run) |')
-    expect(page).toContain('| Plain Redis | 20×: met | against a `Map`, 1×: missed |')
-    expect(page).toContain('| Reads | Durable Redis | 0.6×: not measured |')
     expect(page).toContain('| 10/s | 40/s | 20/s | 80/s | 0.5× (one run) | 2× (one run) |')
     expect(page).toContain('| Reads | 7/s | 8/s |  |  |  |  |')
     expect(page).toContain('| Reads | 3 / 9 | 3 / 9 |  |  |')
     expect(page).toContain('| 5/s | 2× (one run) of plain | 6× (one run) of plain |')
+  })
+
+  test('compares three instances with each side that ran', () => {
+    const samples = [[30], [20], [], [60]].map((side) =>
+      side.map((value) => ({
+        values: Object.fromEntries(Object.keys(INSTANCES.figures).map((key) => [key, value])),
+      })),
+    )
+    const page = renderReport([{ ...FAILOVER, measure: 'instances', samples }])['benchmarks.md']
+    expect(page).toContain('| Reads | 30/s | 20/s |  | 60/s |')
+    expect(page).toContain('| Reads | 1.5× (one run) |  | 0.5× (one run) |')
+    expect(page).toContain('| Idle, for each instance | 30% of a core |')
   })
 
   test('merges a new result into the saved ones, and states its conditions', () => {

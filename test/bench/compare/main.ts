@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { availableParallelism, cpus, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
+import { findPrevious } from './application/instances.ts'
 import { findPostgres } from './application/postgres-server.ts'
 import { findRedis } from './application/redis-servers.ts'
 import { isRedis } from './application/side-names.ts'
@@ -13,12 +14,14 @@ import { otherCpuUs } from './cluster/counters.ts'
 import { BUNDLED, findEtcd, raftbase, REPOSITORY, type System } from './cluster/systems.ts'
 import { Workspace } from './cluster/workspace.ts'
 import { messageOf } from './errors.ts'
-import { APPLICATION_MEASURES } from './measures/application.ts'
 import { type ApplicationOptions, Bench, type Measure } from './measures/bench.ts'
+import { LIBRARY_MEASURES } from './measures/catalog.ts'
+import { INSTANCES } from './measures/instances.ts'
 import { DOCS, HELP, type Plan, readPlan } from './plan.ts'
-import { cpuTable, type Measured, rateTable, targetTable } from './report/application.ts'
+import { cpuTable, type Measured, rateTable } from './report/application.ts'
 import { readResults, updateReport } from './report/files.ts'
 import { describeRow } from './report/format.ts'
+import { instanceTables } from './report/instances.ts'
 import { type Result, rowsOf } from './results.ts'
 
 const FILE_SYSTEMS = new Map([
@@ -43,7 +46,7 @@ function describeCommit(): string {
   return git('rev-parse', '--short', 'HEAD') + (changes === '' ? '' : ' with changes')
 }
 
-const isOfApplication = (measure: Measure) => APPLICATION_MEASURES.includes(measure)
+const isOfApplication = (measure: Measure) => LIBRARY_MEASURES.includes(measure)
 
 function systemsOf({ against, tuning, measures }: Plan): readonly System[] {
   const ours = raftbase(tuning)
@@ -88,7 +91,7 @@ function describeSystems(measure: Measure, { systems, application }: Bench): rea
   if (!isOfApplication(measure)) return descriptions
   const { redis, postgres } = application
   return [
-    descriptions[0]!,
+    measure === INSTANCES ? `Node.js ${process.versions.node}` : descriptions[0]!,
     ...(redis === undefined ? [] : [`Redis ${redis.version}`]),
     ...(usesPostgres(measure) ? [`PostgreSQL ${postgres?.version ?? 'did not run'}`] : []),
   ]
@@ -125,7 +128,10 @@ async function run(plan: Plan): Promise<boolean> {
   // A damaged results file is reported before any time is spent.
   if (out !== undefined) readResults(out)
   const systems = systemsOf(plan)
-  const application = withPostgres(applicationOf(plan), plan)
+  const application = {
+    ...withPostgres(applicationOf(plan), plan),
+    previous: findPrevious(process.env),
+  }
   const workspace = new Workspace().removeAtExit()
   // Node.js writes a profile only when it exits normally.
   const stopSignal = plan.tuning.nodeFlags.length > 0 ? 'SIGTERM' : 'SIGKILL'
@@ -139,7 +145,8 @@ async function run(plan: Plan): Promise<boolean> {
         new Bench({ settings, workspace, systems, application, stopSignal }),
       )
       for (const reason of result.spoiled) console.log(`  repeated a run of ${reason}`)
-      if (isOfApplication(measure)) ofApplication.push({ measure, result })
+      if (measure === INSTANCES) console.log(`\n${instanceTables(result)}`)
+      else if (isOfApplication(measure)) ofApplication.push({ measure, result })
       else for (const row of rowsOf(measure, result)) console.log(`  ${describeRow(row)}`)
       if (out !== undefined) updateReport(out, [result])
     } catch (error) {
@@ -148,7 +155,7 @@ async function run(plan: Plan): Promise<boolean> {
     }
   }
   if (ofApplication.length > 0)
-    for (const table of [rateTable, cpuTable, targetTable]) console.log(`\n${table(ofApplication)}`)
+    for (const table of [rateTable, cpuTable]) console.log(`\n${table(ofApplication)}`)
   if (failed.length > 0) console.error(`\nrepeat the failed measures with ONLY=${failed.join(',')}`)
   return failed.length === 0
 }

@@ -4,9 +4,8 @@ import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { SIDE_NAMES, type SideName } from './application/side-names.ts'
 import { REPOSITORY } from './cluster/systems.ts'
-import { APPLICATION_MEASURES } from './measures/application.ts'
 import type { Measure } from './measures/bench.ts'
-import { MEASURES } from './measures/catalog.ts'
+import { LIBRARY_MEASURES, MEASURES } from './measures/catalog.ts'
 import type { Settings } from './results.ts'
 
 export const DOCS = resolve(REPOSITORY, 'docs')
@@ -41,7 +40,7 @@ export interface Plan {
 }
 
 function measuresNamed(name: string): readonly Measure[] {
-  if (name === 'app') return APPLICATION_MEASURES
+  if (name === 'app') return LIBRARY_MEASURES
   const measure = MEASURES.find((each) => each.name === name)
   if (measure !== undefined) return [measure]
   throw new Error(

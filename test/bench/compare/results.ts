@@ -7,7 +7,7 @@ import { type Spread, spread } from './statistics.ts'
 export interface Figure {
   readonly title: string
   /** More is better for a rate, and less is better for every other unit. */
-  readonly unit: '/s' | 'ms' | 'µs' | 'MiB'
+  readonly unit: '/s' | 'ms' | 'µs' | 'MiB' | '% of a core'
 }
 
 export type Figures = Readonly<Record<string, Figure>>

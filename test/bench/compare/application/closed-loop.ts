@@ -1,7 +1,7 @@
 // Keeps a fixed number of calls in flight. Each lane makes one call after another.
 
 import { messageOf, SpoiledRun, WrongResult } from '../errors.ts'
-import { IN_FLIGHT, type Timed } from './protocol.ts'
+import { IN_FLIGHT, type Tally, type Timed } from './protocol.ts'
 
 /** `step` counts the earlier calls of the lane. */
 export type Call = (lane: number, step: number) => Promise<void>
@@ -12,13 +12,15 @@ export interface Load {
   run?(seconds: number): Promise<Timed>
   /** Throws WrongResult unless the store has what the acknowledged calls wrote. */
   check(): Promise<void>
+  /** A counter that programs share is checked with this instead. */
+  tally?(): Promise<Tally>
   close?(): Promise<void>
 }
 
 /** A failed call spoils the run. The loop ends only when no call is in flight any more. */
 export async function closedLoop(
   call: Call,
-  { seconds = Infinity, steps = Infinity }: { seconds?: number; steps?: number },
+  { seconds = Infinity, steps = Infinity, lanes = IN_FLIGHT },
 ): Promise<Timed> {
   const startMs = performance.now()
   const errors: unknown[] = []
@@ -37,7 +39,7 @@ export async function closedLoop(
       errors.push(error)
     }
   }
-  await Promise.all(Array.from({ length: IN_FLIGHT }, runLane))
+  await Promise.all(Array.from({ length: lanes }, runLane))
   clearTimeout(timer)
   if (errors.length === 0) return { calls, seconds: (performance.now() - startMs) / 1000 }
   throw (

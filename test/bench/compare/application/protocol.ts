@@ -1,5 +1,6 @@
 // Defines the messages between the benchmark and its programs, which are separate processes.
 
+import type { OpenOptions } from '../../../../member/src/sdk/index.ts'
 import type { SideName } from './side-names.ts'
 
 export const IN_FLIGHT = 64
@@ -11,9 +12,26 @@ export type LoadName = 'writes' | 'reads' | 'counter' | 'messages' | 'mirror' | 
 /** The store that a program opens. An embedded member's settings are the program's arguments. */
 export type StoreSettings =
   | { readonly type: 'embedded' }
+  /** `root` is the directory of the package. */
+  | { readonly type: 'discovery'; readonly root: string; readonly options: OpenOptions }
   | { readonly type: 'connect'; readonly url: string }
   | { readonly type: 'redis'; readonly port: number; readonly side: SideName }
   | { readonly type: 'postgres'; readonly port: number }
+
+/** One program's part of a load that several programs make together. */
+export interface Share {
+  readonly lanes: number
+  /** No other program writes the keys with this prefix. */
+  readonly prefix: string
+  readonly counterKey: string
+}
+
+/** A program's increments, the sum of their results, and the count that it reads afterwards. */
+export interface Tally {
+  readonly count: number
+  readonly sum: number
+  readonly stored: number
+}
 
 export interface Timed {
   readonly calls: number
@@ -23,10 +41,15 @@ export interface Timed {
 export interface Commands {
   open(settings: StoreSettings): Promise<void>
   /** Does the untimed work before a run, such as writing the keys that it reads. */
-  prepare(load: { readonly name: LoadName; readonly keyCount: number }): Promise<void>
+  prepare(load: {
+    readonly name: LoadName
+    readonly keyCount: number
+    readonly share?: Share
+  }): Promise<void>
   run(seconds: number): Promise<Timed>
   /** Checks what the last run has left in the store. */
   check(nothing: null): Promise<void>
+  tally(nothing: null): Promise<Tally>
   /** Starts the Express application. */
   listen(port: number): Promise<void>
 }

@@ -5,6 +5,7 @@ import type { ChildProcess } from 'node:child_process'
 import { FEATURE_LEVEL } from '../../../../member/src/store/apply/request.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { System } from '../cluster/systems.ts'
+import type { MemberReader } from '../generator/client.ts'
 import type { Bench } from '../measures/bench.ts'
 import type { Side } from '../turns.ts'
 import { startPostgres } from './postgres-server.ts'
@@ -20,7 +21,7 @@ export interface ProgramSide extends Side {
   readonly programs: readonly ChildProcess[]
   /** The programs and the servers. */
   readonly processes: readonly ChildProcess[]
-  readonly cluster?: Cluster
+  readonly cluster?: { readonly members: readonly { readonly client: MemberReader }[] }
 }
 
 /** A single program uses a follower, as two of three instances do. Three use one member each. */
@@ -33,11 +34,12 @@ export function startSide(bench: Bench, name: SideName, count: 1 | 3): Promise<P
 
 const commandOf = (bench: Bench) => [process.execPath, ...bench.application.nodeFlags, PROGRAM]
 
+export function spawnProgram(bench: Bench): ChildProcess {
+  return bench.spawn(commandOf(bench), { env: {}, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+}
+
 async function startProgram(bench: Bench, settings: StoreSettings): Promise<ChildProcess> {
-  const program = bench.spawn(commandOf(bench), {
-    env: {},
-    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-  })
+  const program = spawnProgram(bench)
   await ask(program, 'open', settings)
   return program
 }

@@ -19,6 +19,8 @@ const PREFIX_BYTES = 5
 export interface Endpoint {
   readonly port: number
   readonly secureContext?: SecureContext | undefined
+  /** The certificates of discovery name no host. */
+  readonly ignoresHost?: boolean
 }
 
 interface Call {
@@ -56,15 +58,16 @@ export class GrpcConnection implements Channel {
   #failure: string | undefined
 
   /** Calls may be made before the connection is established. */
-  constructor({ port, secureContext }: Endpoint) {
+  constructor({ port, secureContext, ignoresHost }: Endpoint) {
     const onread = {
       buffer: () => this.#input.subarray(this.#keptBytes),
       callback: (bytes: number) => this.#onRead(bytes),
     }
     const options = { host: '127.0.0.1', port, onread }
     const hasTls = secureContext !== undefined
+    const identity = ignoresHost === true ? { checkServerIdentity: () => undefined } : {}
     this.#socket = hasTls
-      ? connectTls({ ...options, secureContext, ALPNProtocols: ['h2'] })
+      ? connectTls({ ...options, ...identity, secureContext, ALPNProtocols: ['h2'] })
       : connect(options)
     this.#socket.setNoDelay(true)
     this.#socket.on('error', (error) => this.#fail(error.message))

@@ -13,7 +13,7 @@ import type { Sample } from '../results.ts'
 import { sum } from '../statistics.ts'
 import type { Bench, Measure } from './bench.ts'
 
-const KEY_COUNT = 10_000
+export const KEY_COUNT = 10_000
 const USER_COUNT = 1000
 
 interface Run {
@@ -21,18 +21,17 @@ interface Run {
   check?(): Promise<void>
 }
 
-interface Experiment {
+export interface Experiment {
   readonly name: string
   readonly title: string
   readonly sides?: readonly SideName[]
-  readonly target: NonNullable<Measure['target']>
   readonly programCount: 1 | 3
   /** Sets a side up once, and returns a function that prepares each of its runs. */
   setUp(side: ProgramSide, bench: Bench): Promise<() => Promise<Run>>
 }
 
 /** CPU time is counted until the side is idle again, and leaves out the checks. */
-async function observe(side: ProgramSide, run: Run, seconds: number): Promise<Sample> {
+export async function observe(side: ProgramSide, run: Run, seconds: number): Promise<Sample> {
   const pids = side.processes.map(({ pid }) => pid!)
   const eventLoopsUs = () => sum(side.programs.map(({ pid }) => threadCpuUs(pid!, `${pid}`)))
   const statuses = () => currentStatuses(side.cluster?.members ?? [])
@@ -59,10 +58,9 @@ async function observe(side: ProgramSide, run: Run, seconds: number): Promise<Sa
 }
 
 function measureOf(experiment: Experiment): Measure {
-  const { name, title, target, sides: possible = MAIN_SIDES } = experiment
+  const { name, title, sides: possible = MAIN_SIDES } = experiment
   return {
     name,
-    target,
     minutes: 2 * possible.length,
     figures: {
       perSecond: { title, unit: '/s' },
@@ -87,11 +85,10 @@ function measureOf(experiment: Experiment): Measure {
   }
 }
 
-function oneProgram(name: LoadName, title: string, target: Experiment['target']): Experiment {
+function oneProgram(name: LoadName, title: string): Experiment {
   return {
     name: `app-${name}`,
     title,
-    target,
     programCount: 1,
     setUp({ programs }, bench) {
       const program = programs[0]!
@@ -107,10 +104,9 @@ function oneProgram(name: LoadName, title: string, target: Experiment['target'])
   }
 }
 
-const EXPRESS: Experiment = {
+export const EXPRESS: Experiment = {
   name: 'app-express',
   title: 'Express with sessions and a rate limit',
-  target: { must: 0.9, aim: 1.5 },
   programCount: 3,
   async setUp({ programs }, bench) {
     const ports = await freePorts(programs.length)
@@ -125,25 +121,21 @@ const EXPRESS: Experiment = {
 }
 
 const EXPERIMENTS: readonly Experiment[] = [
-  oneProgram('writes', 'Writes with a time to live', { must: 0.7, aim: 2 }),
-  oneProgram('reads', 'Reads', { must: 0.6, aim: 1 }),
-  oneProgram('counter', 'Increments of one key', { must: 0.7, aim: 2 }),
+  oneProgram('writes', 'Writes with a time to live'),
+  oneProgram('reads', 'Reads'),
+  oneProgram('counter', 'Increments of one key'),
   EXPRESS,
   // Redis stores no messages, so it has no durable variant of them.
   {
-    ...oneProgram('messages', `Messages to ${SUBSCRIBERS} subscribers`, {
-      must: 0.7,
-      aim: 1.5,
-      rival: 'plain',
-    }),
+    ...oneProgram('messages', `Messages to ${SUBSCRIBERS} subscribers`),
     sides: ['connect', 'embedded', 'plain'],
   },
   {
-    ...oneProgram('mirror', 'Reads from a mirror', { must: 20, aim: 'map', rival: 'plain' }),
+    ...oneProgram('mirror', 'Reads from a mirror'),
     sides: ['connect', 'embedded', 'plain', 'cached', 'map'],
   },
   {
-    ...oneProgram('jobs', 'BullMQ jobs added and completed', { must: 0.7, aim: 2 }),
+    ...oneProgram('jobs', 'BullMQ jobs added and completed'),
     sides: [...MAIN_SIDES, 'postgres'],
   },
 ]

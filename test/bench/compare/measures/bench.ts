@@ -22,12 +22,6 @@ export interface Measure {
   /** The approximate duration on two cores at the default settings. */
   readonly minutes: number
   readonly figures: Figures
-  /** The project's minimum and aim for the ratio of `connect` to `rival`, or else durable Redis. */
-  readonly target?: {
-    readonly must: number
-    readonly aim: number | 'map'
-    readonly rival?: 'plain'
-  }
   run(bench: Bench): Promise<Samples>
 }
 
@@ -41,6 +35,8 @@ export interface ApplicationOptions {
   /** It is present if one of the sides needs it. */
   readonly redis: ServerProgram | undefined
   readonly postgres?: ServerProgram | undefined
+  /** The directory of the previous release's package. */
+  readonly previous?: string | undefined
   readonly nodeFlags: readonly string[]
 }
 

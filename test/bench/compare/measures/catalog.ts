@@ -4,6 +4,7 @@ import { API_SERVER } from './api-server.ts'
 import { APPLICATION_MEASURES } from './application.ts'
 import type { Measure } from './bench.ts'
 import { GO_CLIENT } from './go-client.ts'
+import { INSTANCES } from './instances.ts'
 import { LARGE_STORE } from './large-store.ts'
 import { FAILOVER, SMALL_STORE } from './lifecycle.ts'
 import { MIX, MIX_LATENCY } from './mix.ts'
@@ -21,4 +22,6 @@ export const ETCD_MEASURES: readonly Measure[] = [
   SMALL_STORE,
 ]
 
-export const MEASURES: readonly Measure[] = [...ETCD_MEASURES, ...APPLICATION_MEASURES]
+export const LIBRARY_MEASURES: readonly Measure[] = [INSTANCES, ...APPLICATION_MEASURES]
+
+export const MEASURES: readonly Measure[] = [...ETCD_MEASURES, ...LIBRARY_MEASURES]

@@ -9,9 +9,11 @@ import {
 } from '../application/side-names.ts'
 import { APPLICATION_MEASURES } from '../measures/application.ts'
 import type { Measure } from '../measures/bench.ts'
+import { INSTANCES } from '../measures/instances.ts'
 import { type Result, type Row, rowsOf } from '../results.ts'
 import { conditions } from './conditions.ts'
 import { formatMedians, formatNumber, formatRatio, markdownTable } from './format.ts'
+import { instancesSection } from './instances.ts'
 
 export interface Measured {
   readonly measure: Measure
@@ -31,9 +33,8 @@ const REASONS = `Redis answers a read from the primary's memory, while raftbase 
 waits for no disk and no replica, and neither Redis stores a message. Here all processes share the same cores, so the CPU time of
 three members counts against raftbase. See also [when to keep Redis](adapters.md#when-to-keep-redis).`
 
-const METHOD = `* **Programs.** One Node.js program keeps 64 calls in flight, with values of 200 B over 10,000 keys. It connects to a follower
-  or embeds one, as two of three instances do. Members have their default settings. Programs load the package's bundle and
-  run without Node.js flags, also when they embed a member.
+const METHOD = `* **Programs.** Values have 200 B, and there are 10,000 keys. Members have their default settings. Programs load the package's
+  bundle and run without Node.js flags, also when they embed a member.
 * **Redis.** The client is ioredis with automatic pipelining. For durable Redis, the writes of one turn of the event loop share
   one pipeline, and so do those that arrive while it is in flight. The pipeline ends with \`WAIT\` and one \`WAITAOF 1 1\`.
   Without \`WAIT\`, a replica often reports its fsync up to a second late. Reads have their own connection, and dumps are off.
@@ -49,7 +50,7 @@ const METHOD = `* **Programs.** One Node.js program keeps 64 calls in flight, wi
 * **Jobs.** One program has 64 calls of \`add\` in flight, and 3 workers with a concurrency of 32 that do nothing but complete and
   remove the jobs. At most 1,024 jobs are unfinished, and a run ends with its last one. On durable Redis, each script counts as a
   write. PostgreSQL is one server with its defaults, so it fsyncs but does not replicate.
-* **Runs.** After a warm-up, the sides run in one order and then in the reverse order. Each such round counts as a pair.
+* **Runs.** The sides run in one order and then in the reverse order. Each such round counts as a pair.
 * **Checks.** Every read, response and message is compared with what it must be, and a sample of the writes is read back. Counters
   and rate limits must be exact, every \`WAITAOF\` must report both fsyncs, and all members must end with the same hash.
   A run with an election or a failed call is repeated.`
@@ -100,20 +101,6 @@ export function rateTable(measured: readonly Measured[]): string {
   return markdownTable(head, body) + (others.length === 0 ? '' : `\n\n${beside}`)
 }
 
-export function targetTable(measured: readonly Measured[]): string {
-  const body = measured.map((each) => {
-    const { must, aim, rival = 'durable' } = each.measure.target!
-    const verdict = (side: SideName, target: number) => {
-      const ratio = rowsFor(each, 'connect', side)[0]?.ratio?.median
-      if (ratio === undefined) return `${target}×: not measured`
-      return `${target}×: ${ratio >= target ? 'met' : 'missed'}`
-    }
-    const aimed = aim === 'map' ? `against a \`Map\`, ${verdict('map', 1)}` : verdict(rival, aim)
-    return [titleOf(each), SIDE_TITLES[rival], verdict(rival, must), aimed]
-  })
-  return markdownTable(["The project's targets for `connect`", 'Against', 'Minimum', 'Aim'], body)
-}
-
 export function cpuTable(measured: readonly Measured[]): string {
   const body = measured.map((each) => {
     const costs = MAIN_SIDES.map((name) => rowsFor(each, name).slice(1))
@@ -123,26 +110,33 @@ export function cpuTable(measured: readonly Measured[]): string {
   return markdownTable(['µs of CPU per call: event loop / all processes', ...TITLES], body)
 }
 
-export function applicationSection(measured: readonly Measured[]): string {
+export function applicationSection(all: readonly Measured[]): string {
+  const measured = all.filter(({ measure }) => measure !== INSTANCES)
   const results = measured.map(({ result }) => result)
   return `## The library beside Redis
 
-These measures show what a Node.js application gets from [the library](embedding.md), through \`connect\` or with an embedded
-member. The sides promise different things, and durable Redis comes closest to raftbase:
+These measures show what a Node.js application gets from [the library](embedding.md). The sides promise different things, and
+durable Redis comes closest to raftbase:
 
 ${PROMISES}
 
+Rates are medians. A ratio is the median and range of the ratios within a pair of runs. Above 1, raftbase is ahead.
+
+${instancesSection(all.find(({ measure }) => measure === INSTANCES)?.result)}
+
+### A client or an embedded member
+
+Here the cluster has fixed members and no TLS. One program keeps 64 calls in flight, and connects to a follower or embeds one.
+The ratios are against durable Redis unless they say otherwise.
+
 ${rateTable(measured)}
-
-Rates are medians. The ratio columns give the median and range of the ratios within a pair, against durable Redis unless they
-say otherwise. Above 1, raftbase is ahead.
-
-${targetTable(measured)}
 
 ${cpuTable(measured)}
 
 The first figure is the time that a call takes from the program's own event loop. The second includes its other threads and all
 servers, but not the sender of the HTTP requests or the processes that Redis forks to rewrite its log.
+
+${conditions(results, APPLICATION_MEASURES)}
 
 ### Why Redis is often ahead
 
@@ -150,9 +144,5 @@ ${REASONS}
 
 ### How the library is measured
 
-${METHOD}
-
-The results were measured under these conditions:
-
-${conditions(results, APPLICATION_MEASURES)}`
+${METHOD}`
 }

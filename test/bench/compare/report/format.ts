@@ -11,7 +11,7 @@ export function formatNumber(value: number): string {
 export function formatMedians({ medians, unit }: Row): readonly string[] {
   return medians.map((value) => {
     if (unit === 'ms' && Math.min(...medians) >= 1000) return `${formatNumber(value / 1000)} s`
-    return `${formatNumber(value)}${unit === '/s' ? '' : ' '}${unit}`
+    return `${formatNumber(value)}${/^[/%]/.test(unit) ? '' : ' '}${unit}`
   })
 }
 

@@ -58,9 +58,10 @@ requests per second receive ten times as many for a minute. They keep their full
 within 0.13 s and 99% within 0.69 s.`
 
 const COMMANDS = `\`\`\`sh
-make bench                                    # every measure, in about two hours
+make bench                                    # every measure, in about three hours
 make bench ONLY=puts-4k,mix                   # replaces these results and keeps the others
-make bench ONLY=app                           # the library beside Redis, in about an hour
+make bench ONLY=app                           # the library beside Redis, in about two hours
+make bench ONLY=instances PREVIOUS=DIR        # three instances with discovery, in about 50 minutes
 make bench ONLY=app-reads PAIRS=3 SECONDS=5   # one of its loads, in short runs
 npx node test/bench/compare/main.ts --help    # lists the measures and the flags for tuning
 \`\`\`
@@ -71,6 +72,7 @@ largest store.
 
 The \`app\` measures need only \`redis-server\` 7.2 or later, on the PATH or in \`REDIS_SERVER\`. conda-forge has a package of that
 name. Without it, the library is measured alone. \`app-jobs\` also uses \`postgres\` if it is on the PATH or in \`POSTGRES\`.
+\`PREVIOUS\` is optional, and names the previous release: an installed package, or a checkout after \`make bundle\`.
 
 \`make bench-parts\` measures the codecs, HTTP/2, the key space, a large store and the archive,
 and \`npx node test/bench/NAME.ts\` runs one of those benchmarks. The decisions on
@@ -117,8 +119,8 @@ export function page(rows: readonly Row[], ofApplication: readonly Measured[]): 
 
 <!-- make bench generates this page from test/bench/compare/report/page.ts. -->
 
-This page compares raftbase with etcd on the same machine under the same loads, to help you choose between them. Rely on
-the ratios rather than the absolute figures. A later section compares [the library with Redis](#the-library-beside-redis).
+This page compares raftbase with etcd, and [the library with Redis](#the-library-beside-redis), on the same machine under the
+same loads. Rely on the ratios rather than the absolute figures.
 
 ![The ratios of the table below as a bar chart](benchmarks/chart.svg)
 

@@ -5,13 +5,25 @@ import { randomUUID } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { WrongResult } from '../../errors.ts'
 import { type Call, closedLoop, type Load } from '../closed-loop.ts'
-import { IN_FLIGHT, type LoadName, SUBSCRIBERS, VALUE_BYTES } from '../protocol.ts'
+import {
+  IN_FLIGHT,
+  type LoadName,
+  type Share,
+  SUBSCRIBERS,
+  type Tally,
+  VALUE_BYTES,
+} from '../protocol.ts'
 import type { Store } from './store.ts'
 
 const TTL_SECONDS = 1800
 const READ_BACK_KEYS = 200
 
 const newId = () => randomUUID().slice(0, 8)
+const wholeLoad = (): Share => ({
+  lanes: IN_FLIGHT,
+  prefix: 'key/',
+  counterKey: `counter/${newId()}`,
+})
 const valueOf = (text: string) => text.padEnd(VALUE_BYTES, '.')
 
 function expectSame(what: string, actual: unknown, expected: unknown): void {
@@ -20,16 +32,16 @@ function expectSame(what: string, actual: unknown, expected: unknown): void {
 }
 
 /** Each lane has its own keys, so the writes to a key have a known order. */
-function keyIndex(keyCount: number, lane: number, step: number): number {
-  return lane + IN_FLIGHT * (step % Math.ceil((keyCount - lane) / IN_FLIGHT))
+function keyIndex(keyCount: number, lanes: number, lane: number, step: number): number {
+  return lane + lanes * (step % Math.ceil((keyCount - lane) / lanes))
 }
 
-function writes(store: Store, keyCount: number) {
+function writes(store: Store, keyCount: number, { lanes, prefix } = wholeLoad()) {
   const id = newId()
-  const keys = Array.from({ length: keyCount }, (_, i) => `key/${i}`)
+  const keys = Array.from({ length: keyCount }, (_, i) => `${prefix}${i}`)
   const values = Array.from<string | undefined>({ length: keyCount })
   const call: Call = async (lane, step) => {
-    const i = keyIndex(keyCount, lane, step)
+    const i = keyIndex(keyCount, lanes, lane, step)
     const value = valueOf(`${id} ${lane} ${step}`)
     await store.put(keys[i]!, value, TTL_SECONDS)
     values[i] = value
@@ -45,14 +57,15 @@ function writes(store: Store, keyCount: number) {
   return { keys, values, call, check }
 }
 
-async function reads(store: Store, keyCount: number) {
-  const { keys, values, call: write, check } = writes(store, keyCount)
-  await closedLoop(write, { steps: Math.ceil(keyCount / IN_FLIGHT) })
+async function reads(store: Store, keyCount: number, share = wholeLoad()) {
+  const { lanes } = share
+  const { keys, values, call: write, check } = writes(store, keyCount, share)
+  await closedLoop(write, { steps: Math.ceil(keyCount / lanes), lanes })
   return {
     keys,
     values,
     async call(lane: number, step: number) {
-      const i = keyIndex(keyCount, lane, step)
+      const i = keyIndex(keyCount, lanes, lane, step)
       expectSame(keys[i]!, await store.get(keys[i]!), values[i])
     },
     check,
@@ -82,20 +95,25 @@ async function mirror(store: Store, keyCount: number): Promise<Load> {
   return { call, run, check: remote.check, close: async () => copy.close() }
 }
 
-function counter(store: Store): Load {
-  const key = `counter/${newId()}`
+export function checkCounter(tallies: readonly Tally[]): void {
+  const count = tallies.reduce((total, tally) => total + tally.count, 0)
+  const sum = tallies.reduce((total, tally) => total + tally.sum, 0)
+  for (const { stored } of tallies) expectSame('the counter', stored, count)
+  expectSame('the sum of the returned counts', sum, (count * (count + 1)) / 2)
+}
+
+function counter(store: Store, _keyCount: number, { counterKey: key } = wholeLoad()): Load {
   let count = 0
   let sum = 0
+  const tally = async () => ({ count, sum, stored: Number(await store.get(key)) })
   return {
     async call() {
       const value = await store.increment(key)
       count++
       sum += value
     },
-    async check() {
-      expectSame('the counter', Number(await store.get(key)), count)
-      expectSame('the sum of the returned counts', sum, (count * (count + 1)) / 2)
-    },
+    tally,
+    check: async () => checkCounter([await tally()]),
   }
 }
 
@@ -139,7 +157,10 @@ async function messages(store: Store): Promise<Load> {
   }
 }
 
-export const LOADS: Record<LoadName, (store: Store, keyCount: number) => Load | Promise<Load>> = {
+export const LOADS: Record<
+  LoadName,
+  (store: Store, keyCount: number, share?: Share) => Load | Promise<Load>
+> = {
   writes,
   reads,
   counter,

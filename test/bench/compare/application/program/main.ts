@@ -3,13 +3,20 @@
 
 import { messageOf, SpoiledRun, WrongResult } from '../../errors.ts'
 import { closedLoop, type Load } from '../closed-loop.ts'
-import type { Commands, Reply, Request, StoreSettings } from '../protocol.ts'
+import {
+  type Commands,
+  IN_FLIGHT,
+  type Reply,
+  type Request,
+  type StoreSettings,
+} from '../protocol.ts'
 import { LOADS } from './loads.ts'
-import { connectedStore, embeddedStore } from './raftbase-store.ts'
+import { connectedStore, discoveredStore, embeddedStore } from './raftbase-store.ts'
 import type { Store } from './store.ts'
 
 async function openStore(settings: Exclude<StoreSettings, { type: 'postgres' }>): Promise<Store> {
   if (settings.type === 'embedded') return embeddedStore(process.argv.slice(2))
+  if (settings.type === 'discovery') return discoveredStore(settings)
   if (settings.type === 'connect') return connectedStore(settings.url)
   return (await import('./redis-store.ts')).redisStore(settings)
 }
@@ -25,21 +32,24 @@ async function jobsOnPostgres(port: number): Promise<Load> {
 let store: Store
 let postgresPort: number | undefined
 let load: Load | undefined
+let lanes = IN_FLIGHT
 
 const commands: Commands = {
   async open(settings) {
     if (settings.type === 'postgres') postgresPort = settings.port
     else store = await openStore(settings)
   },
-  async prepare({ name, keyCount }) {
+  async prepare({ name, keyCount, share }) {
+    lanes = share?.lanes ?? IN_FLIGHT
     await load?.close?.()
     load = undefined
     load = await (postgresPort === undefined
-      ? LOADS[name](store, keyCount)
+      ? LOADS[name](store, keyCount, share)
       : jobsOnPostgres(postgresPort))
   },
-  run: (seconds) => load!.run?.(seconds) ?? closedLoop(load!.call, { seconds }),
+  run: (seconds) => load!.run?.(seconds) ?? closedLoop(load!.call, { seconds, lanes }),
   check: () => load!.check(),
+  tally: () => load!.tally!(),
   listen: async (port) => (await import('./web-application.ts')).listen(store, port),
 }
 

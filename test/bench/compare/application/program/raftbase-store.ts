@@ -1,6 +1,8 @@
-// Opens raftbase as a client or with an embedded member. It loads the bundle, as applications do.
+// Opens raftbase as a client, with an embedded member or by discovery. It loads the bundle, as
+// applications do.
 
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import type * as Jobs from '../../../../../member/src/sdk/adapters/bullmq/bullmq.ts'
 import type * as RateLimit from '../../../../../member/src/sdk/adapters/rate-limit/rate-limit.ts'
@@ -8,16 +10,29 @@ import type * as Session from '../../../../../member/src/sdk/adapters/session/se
 import type * as Library from '../../../../../member/src/sdk/index.ts'
 import type { Store } from './store.ts'
 
-const ENTRIES = join(import.meta.dirname, '../../../../../dist/entries')
+const ROOT = join(import.meta.dirname, '../../../../..')
+const VOTERS = 3
 /** A slow request waits as long as a write to Redis does, instead of spoiling the run. */
 const ADAPTER_OPTIONS = { timeoutMs: 10_000 }
 
-const load = <T>(entry: string) => import(join(ENTRIES, `${entry}.js`)) as Promise<T>
+const load = <T>(entry: string, root = ROOT) =>
+  import(join(root, `dist/entries/${entry}.js`)) as Promise<T>
 
 export async function connectedStore(url: string): Promise<Store> {
   const { connect } = await load<typeof Library>('embed')
   const open = () => connect({ endpoints: [url] })
-  return storeOf(open(), open)
+  return storeOf(open(), ROOT, open)
+}
+
+export async function discoveredStore(settings: {
+  readonly root: string
+  readonly options: Library.OpenOptions
+}): Promise<Store> {
+  const { openCluster } = await load<typeof Library>('embed', settings.root)
+  const cluster = await openCluster(settings.options)
+  while ((await cluster.members()).filter(({ isLearner }) => !isLearner).length < VOTERS)
+    await sleep(100)
+  return storeOf(cluster, settings.root)
 }
 
 /** Takes the flags that `Cluster` passes to every member. */
@@ -38,7 +53,11 @@ export async function embeddedStore(args: readonly string[]): Promise<Store> {
 }
 
 /** With `connectAgain`, each subscriber has its own connection, as it does with Redis. */
-function storeOf(cluster: Library.Cluster, connectAgain?: () => Library.ConnectedCluster): Store {
+function storeOf(
+  cluster: Library.Cluster,
+  root = ROOT,
+  connectAgain?: () => Library.ConnectedCluster,
+): Store {
   const { kv } = cluster
   let backend: ReturnType<typeof Jobs.createBackend> | undefined
   return {
@@ -48,7 +67,7 @@ function storeOf(cluster: Library.Cluster, connectAgain?: () => Library.Connecte
     },
     async useForJobs() {
       const { setDefaultBackendFactory } = await import('bullmq')
-      backend ??= (await load<typeof Jobs>('bullmq')).createBackend(cluster)
+      backend ??= (await load<typeof Jobs>('bullmq', root)).createBackend(cluster)
       setDefaultBackendFactory(backend)
       return {}
     },
@@ -71,8 +90,8 @@ function storeOf(cluster: Library.Cluster, connectAgain?: () => Library.Connecte
       }
     },
     async expressStores() {
-      const { SessionStore } = await load<typeof Session>('session')
-      const { ExpressRateLimitStore } = await load<typeof RateLimit>('rate-limit')
+      const { SessionStore } = await load<typeof Session>('session', root)
+      const { ExpressRateLimitStore } = await load<typeof RateLimit>('rate-limit', root)
       return {
         sessions: new SessionStore(cluster, ADAPTER_OPTIONS),
         limits: new ExpressRateLimitStore(cluster, ADAPTER_OPTIONS),
