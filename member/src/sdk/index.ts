@@ -54,6 +54,7 @@ export {
 } from './embed/member.ts'
 export type { MemberLogger } from './embed/logger.ts'
 export { type MemberOptions, startMember } from './embed/start-member.ts'
+export type { ClusterEvents, ClusterState } from './open/client-state.ts'
 export { openCluster, type OpenedCluster, type OpenOptions } from './open/open-cluster.ts'
 export type { SavedSnapshot, SnapshotOptions } from './embed/save-snapshot.ts'
 export type { MemberSettings } from './embed/settings.gen.ts'

@@ -70,6 +70,7 @@ async function whenServed(
 ): Promise<OpenedClient> {
   try {
     await (signal === undefined ? served : unlessAborted(served, signal))
+    client.followState({ isReady: true })
     return client
   } catch (error) {
     await client.close()

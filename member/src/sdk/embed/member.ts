@@ -3,6 +3,7 @@
 
 import { EventEmitter } from 'node:events'
 import { DOCS_URL } from '../../../../lib/addresses.ts'
+import { invariant } from '../../../../lib/assert.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { RpcClient, type ClientDependencies, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import { endOfTurn } from '../../client/end-of-turn.ts'
@@ -120,8 +121,9 @@ export class EmbeddedMember extends Cluster {
     })
   }
 
-  /** The state that the member last reported, or undefined before it has started. */
-  get state(): MemberState | undefined {
+  /** The state that the member last reported. */
+  get state(): MemberState {
+    invariant(this.#state !== undefined, 'a member reports its state before it has started')
     return this.#state
   }
 
@@ -312,6 +314,7 @@ export class EmbeddedMember extends Cluster {
     if (this.#hasStarted) this.#host.warn?.('failed', describeFailure(this.name, error))
     // A member whose disk hangs never finishes stopping.
     if (error instanceof RaftbaseError && 'stalledMs' in error.details) this.#closing.reject(error)
+    this.#endReadiness()
     this.events.emit('failed', error)
   }
 
@@ -322,6 +325,12 @@ export class EmbeddedMember extends Cluster {
     this.#starting.reject(new RaftbaseError('SHUTTING_DOWN', 'stopped before it had started'))
     if (this.#failure === undefined) this.#closing.resolve()
     else this.#closing.reject(this.#failure)
+    this.#endReadiness()
+  }
+
+  /** A thread that dies, or a member that others go on using, reports no last state. */
+  #endReadiness(): void {
+    if (this.#state?.isReady === true) this.#takeState({ ...this.#state, isReady: false })
   }
 }
 

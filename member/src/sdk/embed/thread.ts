@@ -112,21 +112,20 @@ function servingCalls(member: RunningMember, stop: () => void): (message: ToMemb
   }
 }
 
-/** Sends the member's state to the program, once for all changes of one turn. */
+/** Sends the member's state to the program at once, and then once for all changes of one turn. */
 function publishState({ node }: RunningMember): void {
   let isScheduled = false
-  const schedule = (): void => {
-    if (isScheduled) return
-    isScheduled = true
-    queueMicrotask(() => {
-      isScheduled = false
-      const state = { status: node.status(), members: node.nodes(), isReady: node.isReady() }
-      outbox.send({ type: 'state', state })
-      host?.publish(state)
-    })
+  const publish = (): void => {
+    isScheduled = false
+    const state = { status: node.status(), members: node.nodes(), isReady: node.isReady() }
+    outbox.send({ type: 'state', state })
+    host?.publish(state)
   }
-  node.onChange(schedule)
-  schedule()
+  node.onChange(() => {
+    if (!isScheduled) queueMicrotask(publish)
+    isScheduled = true
+  })
+  publish()
 }
 
 /** Resolves when the member has stopped and the program has been notified. */

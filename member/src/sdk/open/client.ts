@@ -1,6 +1,7 @@
-// The client that `openCluster` returns. Like a member, it has a name, tells when it has closed, and
-// takes turns with the other programs that run its machines.
+// The client that `openCluster` returns. Like a member, it has a name and a state, saves snapshots,
+// tells when it has closed, and takes turns with the other programs that run its machines.
 
+import type { EventEmitter } from 'node:events'
 import type { RpcClient } from '../../client/rpc-client.ts'
 import type { Access } from '../../client/dial.ts'
 import { ConnectedCluster, processName } from '../connect.ts'
@@ -11,6 +12,8 @@ import { checkDefinition, type MachineDefinition } from '../machine/definition.t
 import { Machine, MACHINE_READ_VALIDATORS, type MachineReadOptions } from '../machine/machine.ts'
 import { processWarnings, reportingTo } from '../machine/reporting.ts'
 import { checkOptions } from '../options.ts'
+import { type SavedSnapshot, saveSnapshot, type SnapshotOptions } from '../embed/save-snapshot.ts'
+import { ClientState, type ClusterEvents, type ClusterState } from './client-state.ts'
 
 interface ClientHost {
   readonly name?: string
@@ -24,6 +27,7 @@ export class OpenedClient extends ConnectedCluster {
   readonly name: string
   readonly #rpc: RpcClient
   readonly #host: ClientHost
+  readonly #state: ClientState
   readonly #closing = Promise.withResolvers<void>()
   readonly closed = this.#closing.promise
 
@@ -34,6 +38,28 @@ export class OpenedClient extends ConnectedCluster {
     this.name = name
     this.#rpc = rpc
     this.#host = host
+    this.#state = new ClientState(rpc)
+  }
+
+  get state(): ClusterState {
+    this.followState()
+    return this.#state.current
+  }
+
+  get events(): EventEmitter<ClusterEvents> {
+    this.followState()
+    return this.#state.events
+  }
+
+  /** Begins to check whether the cluster serves, which opens a connection. */
+  followState(known: ClusterState = { isReady: false }): void {
+    this.#state.start(known)
+  }
+
+  saveSnapshot(path: string, options: SnapshotOptions = {}): Promise<SavedSnapshot> {
+    const log = guarded(this.#host.logger)
+    const warn = (fields: object, message: string): void => log.warn(fields, message)
+    return saveSnapshot({ rpc: this.#rpc, warn }, path, options)
   }
 
   override async machine<State, Command, Result>(
@@ -56,6 +82,7 @@ export class OpenedClient extends ConnectedCluster {
   }
 
   override async close(): Promise<void> {
+    this.#state.stop()
     await super.close()
     this.#host.stop?.()
     this.#closing.resolve()

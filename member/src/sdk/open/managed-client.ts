@@ -61,6 +61,7 @@ export async function openManagedClient(options: MemberOptions): Promise<OpenedC
   } finally {
     signal?.removeEventListener('abort', onAbort)
   }
+  client.followState({ isReady: true })
   supervisor.started()
   log.info({ name, endpoints: settings.endpoints }, 'connected as a client')
   // The first report lists the machines that the program opens right after this call.

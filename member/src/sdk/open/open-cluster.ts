@@ -1,5 +1,6 @@
 // Opens a cluster as a member or as a client, so that one program runs in every kind of instance.
 
+import type { EventEmitter } from 'node:events'
 import { isClientInstance, isManaged } from '../embed/managed/settings.ts'
 import { defined } from '../../../../lib/defined.ts'
 import { dial } from '../../client/dial.ts'
@@ -8,10 +9,12 @@ import { CONNECT_VALIDATORS, type ConnectOptions, readConnectOptions } from '../
 import { openDiscovered } from '../discovery/open-discovered.ts'
 import { type DiscoverOptions, hasDiscovery, type SeatOptions } from '../discovery/options.ts'
 import { mustLog } from '../embed/logger.ts'
+import type { SavedSnapshot, SnapshotOptions } from '../embed/save-snapshot.ts'
 import type { MemberOptions } from '../embed/start-member.ts'
 import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
 import { CALL_VALIDATORS, checkArgument, checkOptions, type Validator } from '../options.ts'
 import { warner } from '../warnings.ts'
+import type { ClusterEvents, ClusterState } from './client-state.ts'
 import { OpenedClient } from './client.ts'
 import { openManagedClient } from './managed-client.ts'
 import { openSharedMember } from './shared-member.ts'
@@ -35,8 +38,18 @@ export interface OpenOptions extends MemberOptions, DiscoverOptions, SeatOptions
 export interface OpenedCluster extends Cluster {
   /** The name of the member, or of the client's pod. Other clients are named `HOST/PID`. */
   readonly name: string
-  /** Resolves after `close`, and rejects if the program's member fails. */
+  /** Resolves after `close`. It rejects if the program's member fails, except with discovery. */
   readonly closed: Promise<void>
+  /** Says whether the cluster can serve this program now. */
+  readonly state: ClusterState
+  /** Emits `change` with the new state. */
+  readonly events: EventEmitter<ClusterEvents>
+  /**
+   * Writes the whole store to a file, which gets its name only once it is verified and durable.
+   * @example
+   * const { bytes, digest } = await cluster.saveSnapshot('./backup.snapshot', { overwrite: true })
+   */
+  saveSnapshot(path: string, options?: SnapshotOptions): Promise<SavedSnapshot>
   /**
    * Releases this program's locks and leaderships, and stops its member or client. Never rejects.
    * Without a majority, it lets the locks expire after trying for two seconds. Await your writes
@@ -77,6 +90,8 @@ export async function openCluster(options: OpenOptions = {}): Promise<OpenedClus
   const instance = readInstanceOption('openCluster', givenInstance)
   const cluster = await open(others)
   if (instance !== undefined) cluster.registration.start(instance)
+  // A client with `endpoints` that does not register stays unconnected until it is used.
+  if (instance !== undefined && cluster instanceof OpenedClient) cluster.followState()
   return cluster
 }
 

@@ -93,7 +93,7 @@ async function untilReady(member: EmbeddedMember): Promise<void> {
   await member.started
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const check = (): void => {
-    if (member.state?.isReady === true) resolve()
+    if (member.state.isReady) resolve()
   }
   member.events.on('change', check)
   member.closed.then(() => reject(closedError()), reject)

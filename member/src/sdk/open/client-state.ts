@@ -1,0 +1,78 @@
+// Tells whether the cluster serves a client. As for a member, the evidence is a small linearizable
+// read in the background. It takes the same way as the program's calls, with the same login.
+
+import { EventEmitter } from 'node:events'
+import { isTransient } from '../../client/failures.ts'
+import type { RpcClient } from '../../client/rpc-client.ts'
+import type { MemberEvents } from '../embed/member.ts'
+import { listMembers } from '../membership.ts'
+
+/** The state that every opened cluster has. That of a member has more fields. */
+export interface ClusterState {
+  /** True if a majority has recently served this program. It lags by up to about five seconds. */
+  readonly isReady: boolean
+}
+
+/** The events of `cluster.events`, with their arguments. Only a member emits others than `change`. */
+export interface ClusterEvents extends Omit<MemberEvents, 'change'> {
+  /** `isReady` has changed. A member also emits this for other changes of its state. */
+  change: [ClusterState]
+}
+
+const PERIOD_MS = 2000
+/** An election ends sooner. */
+const READ_MS = 3000
+const RETRY_MS = 200
+/** A wrong password does not correct itself, and checking it is costly for the members. */
+const REFUSED_MS = 10_000
+
+/** @internal */
+export class ClientState {
+  readonly events = new EventEmitter<ClusterEvents>()
+  current: ClusterState = { isReady: false }
+  readonly #rpc: RpcClient
+  readonly #stopped = new AbortController()
+  #hasStarted = false
+
+  constructor(rpc: RpcClient) {
+    this.#rpc = rpc
+  }
+
+  /** Only the first call has an effect. `isReady` says that the cluster has just been seen to serve. */
+  start({ isReady }: ClusterState): void {
+    if (this.#hasStarted || this.#stopped.signal.aborted) return
+    this.#hasStarted = true
+    this.current = { isReady }
+    void this.#run()
+  }
+
+  stop(): void {
+    this.#stopped.abort()
+    this.#set(false)
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopped
+    while (!signal.aborted) {
+      const { isReady, pauseMs } = await listMembers(this.#rpc, {
+        signal,
+        timeoutMs: READ_MS,
+      }).then(
+        () => ({ isReady: true, pauseMs: PERIOD_MS }),
+        // The program's own calls report the cause.
+        (error) => ({ isReady: false, pauseMs: isTransient(error) ? RETRY_MS : REFUSED_MS }),
+      )
+      if (signal.aborted) return
+      this.#set(isReady)
+      await this.#rpc.pause(pauseMs, signal)
+    }
+  }
+
+  #set(isReady: boolean): void {
+    if (isReady === this.current.isReady) return
+    const state = { isReady }
+    this.current = state
+    // An error of a listener is the program's, and must not end the checks or reject `close`.
+    queueMicrotask(() => this.events.emit('change', state))
+  }
+}
