@@ -99,7 +99,10 @@ export class PortLink implements Link {
   }
 
   listen(path: string, bytes: Uint8Array, listener: Listener, token?: string): StreamingCall {
-    const flags = { requiresLeader: true, staysOpen: listener.opened !== undefined }
+    const flags = {
+      requiresLeader: listener.isLocal !== true,
+      staysOpen: listener.opened !== undefined,
+    }
     const request = { path, request: bytes, timeoutMs: undefined, token, ...flags }
     const call = this.#begin(request, listener.isResumable ? 'repeatable' : 'stream', listener)
     return { flow: (isWanted) => call.sent?.flow(isWanted), cancel: () => this.#maybeCancel(call) }

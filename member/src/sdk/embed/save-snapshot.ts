@@ -1,4 +1,4 @@
-// Saves the state of a program's member as a file, the same one that `raftbase snapshot save`
+// Saves the state of the member that a program calls as a file, the same one that `raftbase snapshot save`
 // writes. The member streams it with backpressure, so the program never holds all of it.
 
 import { statSync } from 'node:fs'
@@ -9,8 +9,8 @@ import type { RpcClient } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { errorOf } from '../../client/failures.ts'
 import { Alarm } from '../machine/pacing.ts'
-import { listMembers } from '../membership.ts'
-import { SNAPSHOT_PATH } from '../../client/methods.ts'
+import { CallTimeout } from '../call-timeout.ts'
+import { MEMBER_LIST, SNAPSHOT_PATH } from '../../client/methods.ts'
 import {
   CALL_VALIDATORS,
   checkArgument,
@@ -31,7 +31,7 @@ import { decodeSnapshotResponse } from '../../wire/maintenance.gen.ts'
 export interface SnapshotOptions extends CallOptions {
   /** An existing file is replaced only if this is true. */
   readonly overwrite?: boolean | undefined
-  /** Saves what this member has without asking a majority, so recent writes may be missing. */
+  /** Saves what the program's current member has without asking a majority, so recent writes may be missing. */
   readonly isLocal?: boolean | undefined
 }
 
@@ -63,16 +63,13 @@ export async function saveSnapshot(
     const details = { field: 'path', file: path }
     throw new RaftbaseError('INVALID_ARGUMENT', `${path} ${problem}`, { details })
   }
-  // After a linearizable read, the member has applied every acknowledged write.
-  if (options.isLocal !== true) await listMembers(member.rpc, options)
-  const timeoutMs = options.isLocal === true ? options.timeoutMs : undefined
   const temporary = `${path}.${randomId()}.part`
   const { bytes, digest } = await savePortableSnapshot({
     fs: new DiskFileSystem(),
     path,
     temporary,
     replaces,
-    chunks: chunksOf(member.rpc, { signal: options.signal, timeoutMs }),
+    chunks: chunksOf(member.rpc, options),
     onLeftover: (err) => member.warn({ err, file: temporary }, 'partial snapshot not deleted'),
   })
   return { path, bytes, digest }
@@ -90,10 +87,25 @@ function problemOf(path: string, replaces: boolean): string | undefined {
   }
 }
 
-async function* chunksOf(
-  rpc: RpcClient,
-  { signal, timeoutMs = Infinity }: CallOptions,
-): AsyncGenerator<Uint8Array> {
+/**
+ * After a linearizable read, a member has applied every acknowledged write. A local read only makes
+ * a client find a member that runs. Either is repeated if the client has moved to another meanwhile.
+ */
+async function settleOnMember(rpc: RpcClient, options: SnapshotOptions): Promise<void> {
+  const { isLocal = false } = options
+  if (isLocal && rpc.connectionId === undefined) return
+  const timeout = new CallTimeout(rpc, options)
+  for (;;) {
+    const { connectionId } = rpc
+    await rpc.call(MEMBER_LIST, { linearizable: !isLocal }, { ...timeout.call, isLocal })
+    if (rpc.connectionId === connectionId) return
+  }
+}
+
+async function* chunksOf(rpc: RpcClient, options: SnapshotOptions): AsyncGenerator<Uint8Array> {
+  await settleOnMember(rpc, options)
+  const { signal, isLocal } = options
+  const timeoutMs = (isLocal === true ? options.timeoutMs : undefined) ?? Infinity
   const messages: Uint8Array[] = []
   let ending: Status | undefined
   let arrived = Promise.withResolvers<void>()
@@ -105,6 +117,7 @@ async function* chunksOf(
   })
   timeout.set(rpc.clock.monotonicMs() + timeoutMs)
   const call = rpc.listen(SNAPSHOT_PATH, new Uint8Array(0), {
+    isLocal: true,
     message: (bytes) => {
       timeout.clear()
       messages.push(bytes)
