@@ -142,9 +142,10 @@ class Instance extends OpenedClient {
   /** Calls still work during the handover. */
   #leave(): Promise<void> {
     this.#thread.beginStop()
-    this.#leaving ??= Promise.all([this.locks.close(), this.registration.close()]).then(() =>
-      this.#thread.close(),
-    )
+    this.#leaving ??= this.afterWrites(async () => {
+      await Promise.all([this.locks.close(), this.registration.close()])
+      await this.#thread.close()
+    })
     return this.#leaving
   }
 }

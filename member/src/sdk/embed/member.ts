@@ -190,12 +190,17 @@ export class EmbeddedMember extends Cluster {
   }
 
   /**
-   * Releases this program's locks and leaderships, transfers Raft leadership, and stops the member,
-   * which stays part of its cluster. It never rejects, even after a failure.
+   * Completes the program's earlier writes, releases its locks and leaderships, transfers Raft
+   * leadership, and stops the member, which stays part of its cluster. It never rejects, even after
+   * a failure.
    * @example
    * process.once('SIGTERM', () => void member.close())
    */
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    return this.afterWrites(() => this.#close())
+  }
+
+  async #close(): Promise<void> {
     this.#missingMachines.stop()
     await Promise.all([this.locks.close(), this.registration.close()])
     this.#channel.stop()

@@ -51,9 +51,9 @@ export interface OpenedCluster extends Cluster {
    */
   saveSnapshot(path: string, options?: SnapshotOptions): Promise<SavedSnapshot>
   /**
-   * Releases this program's locks and leaderships, and stops its member or client. Never rejects.
-   * Without a majority, it lets the locks expire after trying for two seconds. Await your writes
-   * first, because one in flight may reject with OUTCOME_UNKNOWN.
+   * Completes the program's earlier writes, releases its locks and leaderships, and stops its member
+   * or client. Never rejects. Without a majority, it gives up after a few seconds, and lets the
+   * locks expire.
    * @example
    * process.once('SIGTERM', () => void cluster.close())
    */
