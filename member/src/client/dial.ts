@@ -9,6 +9,8 @@ import { type Account, withLogin } from './login.ts'
 export interface Access {
   readonly credentials?: Credentials
   readonly account?: Account | undefined
+  /** Returns the client URLs through which a program releases its locks at its exit. */
+  readonly currentEndpoints?: () => readonly string[]
 }
 
 /** The client connects with its first request, and must be closed. */

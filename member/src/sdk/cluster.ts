@@ -5,6 +5,7 @@ import { CallTimeout } from './call-timeout.ts'
 import { type Change, changesOf, checkWatchOptions, type WatchOptions } from './changes.ts'
 import type { CallOptions } from '../client/channel.ts'
 import type { Access } from '../client/dial.ts'
+import { ExitRelease } from './embed/process/exit-release.ts'
 import type { HeldLock } from './held-lock.ts'
 import type { Value } from './entry.ts'
 import {
@@ -20,6 +21,7 @@ import {
 } from './instances/instance-options.ts'
 import { Registration } from './instances/registration.ts'
 import { Keys, type Written } from './keys.ts'
+import type { Lease } from './lock-lease.ts'
 import { mayFollowFromLoss } from './lock-loss.ts'
 import { Machine, type MachineReadOptions } from './machine/machine.ts'
 import { processWarnings, reportingTo } from './machine/reporting.ts'
@@ -70,6 +72,8 @@ export class Cluster {
   protected readonly locks: LockManager
   /** @internal */
   readonly registration: Registration
+  /** @internal */
+  protected readonly exitRelease = new ExitRelease(() => this.#leasesToRelease())
   readonly #partitionSets: PartitionSets
   readonly #rpc: RpcClient
   readonly #access: () => Access
@@ -85,7 +89,7 @@ export class Cluster {
   ) {
     this.#rpc = rpc
     this.#access = access
-    this.locks = new LockManager(rpc, holder)
+    this.locks = new LockManager(rpc, holder, () => this.exitRelease.start())
     this.registration = new Registration(rpc, { name: holder, kind })
     this.#partitionSets = new PartitionSets(rpc, this.registration)
     this.kv = new Keys(rpc)
@@ -354,6 +358,7 @@ export class Cluster {
     work: (held: HeldPartition) => unknown,
     options: PartitionsOptions = {},
   ): Promise<Partitions> {
+    this.exitRelease.start()
     return runUntraced(this.#rpc, { name: 'partitions', target: name, options }, () =>
       this.#partitionSets.join({ name, count, work, options }),
     )
@@ -373,7 +378,8 @@ export class Cluster {
    *   },
    * })
    */
-  async machine<State, Command, Result>(
+  // oxlint-disable-next-line typescript/no-explicit-any -- an `apply` without types must compile
+  async machine<State, Command = any, Result = unknown>(
     definition: MachineDefinition<State, Command, Result>,
     options: MachineReadOptions = {},
   ): Promise<Machine<State, Command, Result>> {
@@ -427,6 +433,13 @@ export class Cluster {
   /** @internal */
   protected remove(id: string, timeout: CallTimeout): Promise<void> {
     return removeById(this.#rpc, id, timeout)
+  }
+
+  /** A registration without partitions makes nobody wait, so it alone does not delay an exit. */
+  #leasesToRelease(): readonly Lease[] {
+    const { lease, users } = this.registration
+    if (this.#rpc.isClosed || (!this.locks.hasLeases && users.size === 0)) return []
+    return [...this.locks.leases, ...(lease === undefined ? [] : [lease])]
   }
 
   async #runOnce<T>(claim: Claim, work: Work<T>, options: LockOptions): Promise<T> {

@@ -14,6 +14,7 @@ import {
   readDiscovery,
 } from './discovery/options.ts'
 import { locatingChannel } from './discovery/routed-channel.ts'
+import { revokeOverNetwork } from './embed/process/exit-release.ts'
 import { INSTANCE, type InstanceOptions, readInstanceOption } from './instances/instance-options.ts'
 import { accountOf, LOGIN_VALIDATORS, type LoginOptions } from './login-options.ts'
 import { checkOptions, type Validators } from './options.ts'
@@ -51,6 +52,9 @@ export class ConnectedCluster extends Cluster {
     super(rpc, holder, () => access)
     this.#rpc = rpc
     rpc.warn = warner(undefined)
+    const { currentEndpoints } = access
+    this.exitRelease.revoke =
+      currentEndpoints && ((leases) => revokeOverNetwork(leases, currentEndpoints(), access))
   }
 
   /**
@@ -68,6 +72,7 @@ export class ConnectedCluster extends Cluster {
     // A client that holds nothing is closed before this call returns.
     if (this.locks.hasLeases || this.registration.hasLease) await released
     this.#rpc.close()
+    this.exitRelease.stop()
   }
 
   [Symbol.dispose](): void {
@@ -130,7 +135,7 @@ export function readConnectOptions(
   const credentials = readTls(tls)
   const urls = urlsOf(endpoints, credentials)
   warnOfUnusedTls(call, tls, urls)
-  return { urls, access: { credentials, account } }
+  return { urls, access: { credentials, account, currentEndpoints: () => urls } }
 }
 
 /** The default name of a client. */

@@ -98,6 +98,12 @@ export class Lease {
     await this.revoke()
   }
 
+  /** Notifies the holder, and returns the ID for another thread to revoke, if it was granted. */
+  abandon(): bigint | undefined {
+    this.lose({ reason: 'released' })
+    return this.#id
+  }
+
   /** This is idempotent and never rejects. */
   revoke(): Promise<void> {
     this.#revoked ??= this.#revoke()

@@ -7,7 +7,7 @@ const EXPLANATIONS = {
   expired:
     "it was not renewed within ttlSeconds, because no majority of the members responded, the connection was congested, or this program's event loop was blocked",
   deleted: 'its key was deleted, or its lease was revoked or has expired',
-  released: 'this program released it by calling close() or leave()',
+  released: 'this program released it by calling close() or leave(), or by exiting',
   unconfirmed: 'the cluster did not confirm that it is still held',
 } as const
 

@@ -111,14 +111,20 @@ interface Acquired {
 export class LockManager {
   readonly #rpc: RpcClient
   readonly #holder: string
+  readonly #onLease: () => void
   readonly #leases = new Set<Lease>()
   readonly #closing = new AbortController()
   readonly closed: AbortSignal = this.#closing.signal
   #isSuspended = false
 
-  constructor(rpc: RpcClient, holder: string) {
+  constructor(rpc: RpcClient, holder: string, onLease: () => void) {
     this.#rpc = rpc
     this.#holder = holder
+    this.#onLease = onLease
+  }
+
+  get leases(): ReadonlySet<Lease> {
+    return this.#leases
   }
 
   get hasLeases(): boolean {
@@ -199,7 +205,7 @@ export class LockManager {
     const begunMs = rpc.clock.monotonicMs()
     void this.#abortAtTimeout(wait, waiting)
     try {
-      for (let retryMs = RETRY_MS_MIN; ; retryMs = Math.min(2 * retryMs, RETRY_MS)) {
+      for (const backoff = rpc.backoff({ baseMs: RETRY_MS_MIN, maxMs: RETRY_MS }); ; ) {
         signal.throwIfAborted()
         try {
           if (!this.#isSuspended) return await this.#attempt(wait)
@@ -210,7 +216,7 @@ export class LockManager {
           if (isFinal && !this.#isSuspended) throw error
           wait.lastError = error
         }
-        await rpc.pause(retryMs, signal)
+        await rpc.pause(backoff.nextMs(), signal)
       }
     } finally {
       waiting.abort()
@@ -232,6 +238,7 @@ export class LockManager {
       if (this.#isSuspended) throw lossError(claim.subject, { reason: 'released' })
       lease = new Lease(this.#rpc, options.ttlSeconds ?? TTL_SECONDS)
       this.#leases.add(lease)
+      this.#onLease()
       lease.onLost = (loss) => attempt.abort(lossError(claim.subject, loss))
       const id = await unlessAborted(lease.granted, signal)
       const ticket = await queue.enter(id, valueBytes(options.holder ?? this.#holder))

@@ -11,6 +11,7 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 export const THREAD_ENTRIES = {
   'raftbase-member': 'sdk/embed/thread.ts',
   'raftbase-instance': 'sdk/discovery/thread.ts',
+  'raftbase-release': 'sdk/embed/process/release-thread.ts',
   'raftbase-passwords': 'server/login/password-thread.ts',
 } as const
 

@@ -102,18 +102,18 @@ test('one string may list several endpoints, even in the quotes of an env file',
 test('a port that is not the client URL is recognized', async () => {
   const at = await listening(createHttpServer((_, response) => response.end()))
   expect(await errorMessageOf({ endpoints: at })).toBe(
-    `http://${at} cannot be used: this is not a member's client URL: use its -client-url (port 2379 by default)`,
+    `kv.put: http://${at} cannot be used: this is not a member's client URL: use its -client-url (port 2379 by default)`,
   )
 })
 
 test('a closed port, and https to a plain port, are explained without library jargon', async () => {
   const left = `127.0.0.1:${(await freePorts(1))[0]}`
   expect(await errorMessageOf({ endpoints: left })).toBe(
-    `http://${left} cannot be used: connection refused`,
+    `kv.put: http://${left} cannot be used: connection refused`,
   )
   const at = await listening(createHttpServer())
   expect(await errorMessageOf({ endpoints: `https://${at}` })).toBe(
-    `https://${at} cannot be used: it does not speak TLS (try http://${at})`,
+    `kv.put: https://${at} cannot be used: it does not speak TLS (try http://${at})`,
   )
 })
 
@@ -123,7 +123,7 @@ test('a silent member is not mistaken for another kind of server', async () => {
     createServer((socket) => socket.once('data', () => timers.advance(1000))),
   )
   expect(await errorMessageOf({ endpoints: at }, timers)).toBe(
-    `http://${at} cannot be used: nobody answers; if the member has certificates, try https://${at}`,
+    `kv.put: http://${at} cannot be used: nobody answers; if the member has certificates, try https://${at}`,
   )
 })
 

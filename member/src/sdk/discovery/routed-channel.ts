@@ -58,7 +58,7 @@ export class RoutedChannel implements Channel {
   constructor(options: RoutedOptions) {
     const { access, dependencies } = options
     this.#options = options
-    this.access = access
+    this.access = { ...access, currentEndpoints: () => this.#route.endpoints }
     this.rpc = new RpcClient(withLogin(this, access.account, dependencies), dependencies)
   }
 

@@ -29,7 +29,9 @@ import { type ManagedMachines, managedHost } from './managed/machine-registry.ts
 import { followThread } from './member-thread.ts'
 import { MissingMachines } from './missing-machines.ts'
 import { PortChannel } from './port-channel.ts'
-import type { FromMember, MemberState, MemberThread } from './port-messages.ts'
+import type { FromMember, MemberState, MemberThread, ToMember } from './port-messages.ts'
+import { revokeOverNetwork } from './process/exit-release.ts'
+import type { Revocation } from './process/revocation.ts'
 import { type SavedSnapshot, saveSnapshot, type SnapshotOptions } from './save-snapshot.ts'
 import { deserializeError } from './serialized-error.ts'
 
@@ -114,6 +116,8 @@ export class EmbeddedMember extends Cluster {
     // These rejections must not crash a program that ignores them. The `failed` event and every
     // request report the error too.
     for (const promise of [this.started, this.closed]) promise.catch(() => undefined)
+    if (dependencies === SYSTEM_DEPENDENCIES)
+      this.exitRelease.revoke = (leases) => this.#revokeAtExit(worker, leases)
     followThread(worker, {
       message: (message) => this.#receive(message),
       failed: (error) => this.#fail(error),
@@ -209,6 +213,14 @@ export class EmbeddedMember extends Cluster {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #revokeAtExit(worker: MemberThread, revocation: Revocation): void {
+    const { account, credentials } = this.#host
+    if (worker.isGuest === true) {
+      const endpoints = this.#state?.members.flatMap(({ clientUrls }) => clientUrls) ?? []
+      revokeOverNetwork(revocation, endpoints, { account, credentials: credentials() })
+    } else worker.postMessage([{ type: 'revoke', account, ...revocation } satisfies ToMember], [])
   }
 
   #machineHost(machine: string): MachineHost {
@@ -324,6 +336,7 @@ export class EmbeddedMember extends Cluster {
   }
 
   #onStopped(): void {
+    this.exitRelease.stop()
     this.#missingMachines.stop()
     this.#channel.close()
     void this.registration.close()

@@ -6,9 +6,12 @@ import type { Worker } from 'node:worker_threads'
 import type { ApplicationReport } from '../../../../lib/contracts/application.ts'
 import type { NodeInfo, NodeStatus } from '../../store/node/types.ts'
 import type { Status } from '../../net/grpc/status.ts'
+import type { Account } from '../../client/login.ts'
+import type { Revocation } from './process/revocation.ts'
 
 /** A member's thread, or something that emits the same events and takes the same messages. */
-export type MemberThread = EventEmitter & Pick<Worker, 'postMessage'>
+export type MemberThread = EventEmitter &
+  Pick<Worker, 'postMessage'> & { readonly isGuest?: boolean }
 
 /** The data from which the other thread rebuilds an error, because cloning loses the class. */
 export interface SerializedError {
@@ -58,6 +61,8 @@ export type ToMember =
   /** Acknowledges messages of a call. `count` is the sum of their `weightOf`. */
   | { readonly type: 'read'; readonly id: number; readonly count: number }
   | { readonly type: 'cancel'; readonly id: number }
+  /** The program is exiting. This never travels between workers. */
+  | ({ readonly type: 'revoke'; readonly account: Account | undefined } & Revocation)
   | { readonly type: 'stop' }
 
 export interface MemberState {

@@ -6,6 +6,8 @@ import { systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { raiseAddressTimeout } from '../../../../lib/net/far-hosts.ts'
 import { createLogger, LogLevels } from '../../../../lib/telemetry/logger.ts'
 import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
+import { type Account, withLogin } from '../../client/login.ts'
+import { RpcClient, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { type RunningMember, startMember } from '../../server/boot/server.ts'
 import { serveExpiry, type TestThreadData } from '../testing/expiry-port.ts'
@@ -13,9 +15,11 @@ import { OffsetClock } from '../testing/real-time.ts'
 import { type ManagedThreadData, openThreadParts } from './managed/thread-parts.ts'
 import { Outbox } from './outbox.ts'
 import { PortCalls } from './port-calls.ts'
+import { PortChannel } from './port-channel.ts'
 import { unpack } from './port-codec.ts'
 import type { FromMember, ToMember } from './port-messages.ts'
 import { startAfterPredecessor } from './predecessor.ts'
+import { revokeAll } from './process/revocation.ts'
 import { serializeError } from './serialized-error.ts'
 import { type HostRequest, SharingHost } from './sharing/host.ts'
 import { startDuties, type UnmanagedThreadData } from './unmanaged/duties.ts'
@@ -102,6 +106,9 @@ function servingCalls(member: RunningMember, stop: () => void): (message: ToMemb
       case 'cancel':
         calls.receive(message)
         break
+      case 'revoke':
+        void revokeAll(message, [clientInThread(member, message.account)])
+        break
       case 'report':
       case 'activated':
         parts?.application.receive(message)
@@ -110,6 +117,22 @@ function servingCalls(member: RunningMember, stop: () => void): (message: ToMemb
         stop()
     }
   }
+}
+
+/** Returns a client with the program's rights, which works while the program is blocked. */
+function clientInThread({ accept }: RunningMember, account: Account | undefined): RpcClient {
+  const replies = new Outbox<FromMember>({
+    postMessage: (batch: readonly unknown[]) => {
+      for (const message of unpack<FromMember>(batch)) if ('id' in message) channel.receive(message)
+    },
+  })
+  const calls = new PortCalls({ accept, outbox: replies, log, isTrusted: managed?.isTrusted })
+  const channel = new PortChannel({
+    postMessage: (batch: readonly unknown[]) => {
+      for (const message of unpack<ToMember>(batch)) calls.receive(message)
+    },
+  })
+  return new RpcClient(withLogin(channel, account, SYSTEM_DEPENDENCIES), SYSTEM_DEPENDENCIES)
 }
 
 /** Sends the member's state to the program at once, and then once for all changes of one turn. */

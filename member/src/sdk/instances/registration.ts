@@ -91,6 +91,10 @@ export class Registration {
     return this.#isClosed || this.#rpc.isClosed
   }
 
+  get lease(): Lease | undefined {
+    return this.#lease
+  }
+
   get hasLease(): boolean {
     return this.#lease !== undefined
   }

@@ -32,6 +32,7 @@ export class ClusterLink implements Access {
   readonly rpc: RpcClient
   /** The reason why the cluster has not been reached yet. It stays undefined once it has been. */
   problem: string | undefined = 'the program is connecting to the cluster'
+  readonly currentEndpoints = (): readonly string[] => this.#settings.endpoints
   readonly #settings: ClientSettings
   readonly #log: MemberLogger
   readonly #tls: TlsHolder

@@ -144,6 +144,11 @@ function failureOf(error: unknown): Attributes {
     return { 'error.type': error instanceof Error ? error.name : '_OTHER' }
   }
   const { code, details } = error
-  const reason = typeof details['reason'] === 'string' && { 'raftbase.reason': details['reason'] }
-  return { 'error.type': code, 'db.response.status_code': code, ...reason }
+  const { reason, waitedFor } = details
+  return {
+    'error.type': code,
+    'db.response.status_code': code,
+    ...(typeof reason === 'string' && { 'raftbase.reason': reason }),
+    ...(typeof waitedFor === 'string' && { 'raftbase.waited_for': waitedFor }),
+  }
 }

@@ -492,7 +492,7 @@ export class Member implements MemberView, ServingMember {
     this.access.applied(outcome)
     this.requests.storedShares.applied(outcome)
     if (outcome.type === 'memberAttributes') setPeers(this.#options, this.stateMachine)
-    if (outcome.type === 'alarm') this.#changed()
+    if (outcome.type === 'alarm' || outcome.type === 'memberAttributes') this.#changed()
     if (outcome.type === 'memberAttributes' || outcome.type === 'finalize')
       this.firstLevel.changed()
     if (outcome.type === 'leaseGrant' || outcome.type === 'leaseRevoke')

@@ -62,6 +62,31 @@ test.for([
     'SIGTERM stopped alone',
   ],
   [
+    'a handler that exits only as the last listener does, and a repeated signal does not kill it',
+    `const kill = process.kill.bind(process)
+     process.once('SIGTERM', () => setImmediate(() => {
+       kill(process.pid, 'SIGTERM')
+       if (process.listenerCount('SIGTERM') === 0) process.exit(5)
+     }))
+     stop()`,
+    '5 stopped',
+  ],
+  [
+    'a handler that raises the signal again only as the last listener ends the process after the stop',
+    `process.on('SIGTERM', function last() {
+       if (process.listeners('SIGTERM').length === 1) process.off('SIGTERM', last) && stop()
+     })
+     stop()`,
+    'SIGTERM stopped',
+  ],
+  [
+    "locks are released after the program's listeners of exit, and before members stop",
+    `end.beforeProcessEnd({ releasing: () => () => !say('released') })
+     process.on('exit', () => say('flushed'))
+     setImmediate(() => process.exit(3))`,
+    '3 flushed released stopped',
+  ],
+  [
     'an exit that raftbase causes does not collect a large heap',
     `globalThis.gc = () => say('collected')
      globalThis.kept = Array.from({ length: 20 }, () => new Array(1e6).fill(0.5))

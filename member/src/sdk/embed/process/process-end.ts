@@ -12,6 +12,7 @@ import { EXIT_CLEAN, EXIT_FAILED } from '../../../../../lib/process/exit-codes.t
 import { collectBeforeExit, isCollectionQuick } from '../../../../../lib/process/exit-collection.ts'
 import { printError } from '../../../../../lib/process/terminal.ts'
 import { isTransient } from '../../../client/failures.ts'
+import { hideListener } from './hidden-listener.ts'
 
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const
 type StopSignal = (typeof STOP_SIGNALS)[number]
@@ -32,6 +33,8 @@ export interface EndHooks {
   signalled?(event: { readonly signal: StopSignal; readonly isHandled: boolean }): void
   /** A signal that the program does not handle takes effect after this. It never rejects. */
   stop?(): Promise<void>
+  /** Acts as `exiting`, but ends before any member stops. It also runs before a fatal signal. */
+  releasing?(): (() => boolean) | undefined
   /** Only threads still run now. The exit waits until the returned function returns true. */
   exiting?(): () => boolean
   /** True if the program has closed the cluster, which nevertheless keeps the process alive. */
@@ -74,6 +77,7 @@ class ProcessEnd {
   /** The uncaught error that Node.js will print after the listeners of `exit`. */
   #crash: { readonly error: unknown } | undefined
   #restoreKill: (() => void) | undefined
+  #showListener: (() => void) | undefined
 
   add(hooks: EndHooks): () => void {
     this.#hooks.add(hooks)
@@ -100,6 +104,8 @@ class ProcessEnd {
     if (wantsSignals) return
     this.#restoreKill?.()
     this.#restoreKill = undefined
+    this.#showListener?.()
+    this.#showListener = undefined
     this.#signalledAtMs = undefined
     this.#isInterrupted = false
   }
@@ -115,7 +121,8 @@ class ProcessEnd {
   }
 
   #isHandled(signal: StopSignal): boolean {
-    return process.listenerCount(signal) > 1 + passiveListenerCount()
+    const others = process.listeners(signal).filter((one) => one !== this.#onSignal)
+    return others.length > passiveListenerCount()
   }
 
   readonly #onSignal = (signal: StopSignal): void => {
@@ -128,6 +135,9 @@ class ProcessEnd {
       if (!isHandled || [...this.#hooks].some((hooks) => hooks.isLingering?.())) this.#endBy(signal)
     }
     this.#restoreKill ??= interceptOwnSignals(this.#onRaised)
+    // signal-exit has to see this listener, or it would cut a handler from `once` short.
+    if (isHandled && passiveListenerCount() === 0)
+      this.#showListener ??= hideListener(this.#onSignal)
     for (const hooks of this.#hooks) hooks.signalled?.({ signal, isHandled })
     if (!isHandled) void this.#stopAndEnd(signal)
   }
@@ -158,6 +168,7 @@ class ProcessEnd {
   #endBy(signal: StopSignal): never {
     const isHandled = this.#isHandled(signal)
     this.#fatalSignal = undefined
+    if (!this.#isInterrupted) this.#release()
     this.#hooks.clear()
     this.#updateListeners()
     // Passive listeners are alone now, and run their callbacks.
@@ -176,6 +187,7 @@ class ProcessEnd {
 
   readonly #onExit = (): void => {
     if (this.#isInterrupted) return
+    this.#release()
     const waits = [...this.#hooks].flatMap((hooks) => hooks.exiting?.() ?? [])
     const isDone = (): boolean => waits.filter((hasEnded) => !hasEnded()).length === 0
     const crash = this.#crash
@@ -187,6 +199,11 @@ class ProcessEnd {
     // This keeps Node.js from printing the error again. It has already set the exit code.
     if (crash !== undefined) process.exit()
     if (this.#fatalSignal !== undefined) this.#endBy(this.#fatalSignal)
+  }
+
+  #release(): void {
+    const waits = [...this.#hooks].flatMap((hooks) => hooks.releasing?.() ?? [])
+    for (const hasEnded of waits) block(hasEnded, Infinity)
   }
 
   /** No listener runs in a blocked thread, but `breakOnSigint` works there, even in process 1. */
@@ -205,7 +222,7 @@ class ProcessEnd {
 function setListener(event: string, listener: Listener, isOn: boolean): void {
   const emitter: NodeJS.EventEmitter = process
   if (!isOn) emitter.off(event, listener)
-  else if (!emitter.listeners(event).includes(listener)) emitter.prependListener(event, listener)
+  else if (!emitter.rawListeners(event).includes(listener)) emitter.prependListener(event, listener)
 }
 
 /** Blocks this thread, and returns false if the time is up first. */

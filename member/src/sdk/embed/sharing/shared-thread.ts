@@ -43,6 +43,11 @@ export class SharedThread extends EventEmitter {
     void this.#run()
   }
 
+  /** A guest's messages need the program's event loop. */
+  get isGuest(): boolean {
+    return !this.#isHost
+  }
+
   postMessage(batch: readonly unknown[]): void {
     if (this.#isHost) return this.#candidate!.thread.postMessage(batch, [])
     for (const message of unpack<ToMember>(batch)) {

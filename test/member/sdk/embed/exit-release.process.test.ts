@@ -1,0 +1,86 @@
+// A process that ends without `close` gives up what it holds. The leases here would last an hour.
+
+import { randomInt } from 'node:crypto'
+import { expect, onTestFinished, test } from 'vitest'
+import { type Cluster, openCluster, type OpenOptions } from '../../../../member/src/sdk/index.ts'
+import { BUNDLED_LIBRARY } from '../../../support/bundled-member.ts'
+import { COMPILE_CACHE } from '../../../support/quick-node.ts'
+import { TestProcess } from '../../../support/test-process.ts'
+import { BASE_PORT, newSecret } from '../../discovery/platform.ts'
+import { settingsOf } from './support/embedded.ts'
+
+const EXIT = `process.on('SIGTERM', () => process.exit(3))`
+
+/** Starts a program that leads and owns a partition. */
+async function holder(options: OpenOptions, handler: string, variables = {}): Promise<TestProcess> {
+  const code = `import { openCluster } from '${BUNDLED_LIBRARY}'
+    const long = { ttlSeconds: 3600 }
+    const cluster = await openCluster({ ...${JSON.stringify(options)}, instance: long })
+    const work = ({ signal }) => new Promise((resolve) => {
+      signal.onabort = () => resolve(console.log('aborted'))
+      console.log('holds')
+    }).then(() => console.log('continued'))
+    ${handler}
+    cluster.lead('a', work, long)
+    cluster.partitions('a', 1, work)`
+  const env = { NODE_COMPILE_CACHE: COMPILE_CACHE, ...variables }
+  const program = new TestProcess(process.execPath, ['--input-type=module', '-e', code], { env })
+  onTestFinished(async () => void (await program.stop('SIGKILL')))
+  await program.until('both are held', () => program.stdout === 'holds\nholds\n')
+  return program
+}
+
+async function alone(): Promise<OpenOptions> {
+  const { dataDir, clientUrl, peerUrl, apiAddr } = (await settingsOf(1))[0]!
+  return { dataDir, clientUrl, peerUrl, apiAddr, instance: false }
+}
+
+async function expectReleased(program: TestProcess, { kv }: Cluster): Promise<void> {
+  expect(program.stdout).toBe('holds\nholds\naborted\naborted\n')
+  expect(await Array.fromAsync(kv.list())).toEqual([])
+}
+
+test.for([
+  ['process.exit()', EXIT, {}, 3],
+  ['a restart by node --watch', '', { WATCH_REPORT_DEPENDENCIES: '1' }, 'SIGTERM'],
+] as const)('after %s, the next run finds nothing held', async ([, handler, variables, ending]) => {
+  const options = await alone()
+  const program = await holder(options, handler, variables)
+  expect(await program.stop()).toBe(ending)
+  await using next = await openCluster(options)
+  await expectReleased(program, next)
+})
+
+test('a guest that exits and a client that crashes release, and without a cluster one warns', async () => {
+  const options = await alone()
+  await using host = await openCluster(options)
+  const client = { endpoints: options.clientUrl }
+  const guest = await holder(options, EXIT)
+  expect([await guest.stop(), guest.stderr]).toEqual([3, ''])
+  await expectReleased(guest, host)
+  const crashing = await holder(client, `process.on('SIGTERM', () => { throw new Error('bug') })`)
+  expect([await crashing.stop(), crashing.stderr]).toEqual([
+    1,
+    expect.stringContaining('Error: bug'),
+  ])
+  await expectReleased(crashing, host)
+  const stranded = await holder(client, EXIT)
+  await host.close()
+  expect(await stranded.stop()).toBe(3)
+  expect(stranded.stderr).toContain('could not release its locks')
+})
+
+test.runIf(process.platform === 'linux')(
+  'with discovery, the only voter releases before it stops',
+  async () => {
+    const host = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.${randomInt(1, 255)}`
+    const { dataDir } = await alone()
+    const discovery = { discover: host, listenHost: host, basePort: BASE_PORT, secret: newSecret() }
+    const options = { ...discovery, voters: 1, dataDir, instance: false } as const
+    // After SIGTERM, the last copy would stay if its disk is not kept.
+    const program = await holder(options, EXIT.replace('SIGTERM', 'SIGUSR2'))
+    expect(await program.stop('SIGUSR2')).toBe(3)
+    await using next = await openCluster(options)
+    await expectReleased(program, next)
+  },
+)
