@@ -37,7 +37,7 @@ export function statusCases(scene: Scene): void {
     const screen = await succeeds(scene, 'status -n plain')
     const lines = screen.split('\n')
     expect(lines[0]).toBe(
-      'demo in namespace plain is healthy: it serves, and survives the loss of 1 member',
+      'demo in namespace plain is healthy: it serves, and survives the loss of 1 member, but not of a node',
     )
     expect(screen).toMatch(/^Data: +\d+ keys?, revision \d+/m)
     expect(screen.match(/^demo-\d +(Leader|Follower) +Healthy +\d+ /gm)).toHaveLength(3)
