@@ -172,11 +172,13 @@ export class RpcClient {
    */
   finishWrites(): Promise<void> | undefined {
     this.isClosing = true
-    return this.unfinished.finish()?.then((count) => {
-      if (count === 0) return
-      const message = `close() gave up on writes that did not complete in time (at most ${count}). They may not have been applied. Await a write to learn its outcome.`
-      this.warn('unfinished writes', message)
-    })
+    return this.unfinished.finish()?.then((count) => this.#reportGivenUp(count))
+  }
+
+  #reportGivenUp(count: number): void {
+    if (count === 0) return
+    const message = `close() gave up on writes that did not complete in time (at most ${count}). They may not have been applied. Await a write to learn its outcome.`
+    this.warn('unfinished writes', message)
   }
 
   /** Every call after this one fails. */

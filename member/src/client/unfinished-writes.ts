@@ -62,6 +62,9 @@ export class UnfinishedWrites {
       timer.cancel()
       if (this.#count === 0 || this.#count + this.#failedCount === before) break
     }
-    return this.#count + this.#failedCount
+    const givenUp = this.#count + this.#failedCount
+    // An instance goes on serving after a signal, so its `close` may have new writes to wait for.
+    if (givenUp === 0) this.#finishing = undefined
+    return givenUp
   }
 }
