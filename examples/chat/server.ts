@@ -27,6 +27,7 @@ declare module 'express-session' {
 const { PORT = '3000', POD_NAME } = process.env
 const { HOST = POD_NAME === undefined ? '127.0.0.1' : '0.0.0.0' } = process.env
 const MINUTE_MS = 60_000
+const MESSAGES_KEPT = 200
 
 const cluster = await openCluster()
 
@@ -86,10 +87,17 @@ io.on('connection', (socket) => {
   socket.emit('welcome', { user, instance: cluster.name })
 })
 
+/** The newest message takes the key of the oldest, so the history has a fixed size. */
+async function post(content: object): Promise<void> {
+  const id = (await cluster.kv.increment('message-count')).value
+  await cluster.kv.put(`messages/${id % MESSAGES_KEPT}`, JSON.stringify({ id, ...content }))
+  io.emit('message', { id, ...content })
+}
+
 // A reminder is a delayed job, so it outlives the instance that accepted it.
 setDefaultBackendFactory(createBackend(cluster))
 const reminders = new Queue('reminders')
-const worker = new Worker('reminders', async (job) => io.emit('message', job.data), {
+const worker = new Worker('reminders', (job) => post(job.data), {
   connection: {},
   removeOnComplete: { count: 0 },
   removeOnFail: { count: 100 },
@@ -135,8 +143,14 @@ app.post('/messages', requireLogin, messageLimit, async (req, res) => {
     const reminder = { user: `Reminder from ${user}`, text: note }
     await reminders.add('remind', reminder, { delay: 1000 * Number(seconds) })
   }
-  io.emit('message', { user, text })
+  await post({ user, text })
   return res.sendStatus(204)
+})
+
+app.get('/messages', requireLogin, async (_req, res) => {
+  const stored = cluster.kv.list({ prefix: 'messages/' })
+  const messages = await Array.fromAsync(stored, ({ value }) => JSON.parse(value))
+  res.json(messages.toSorted((a, b) => a.id - b.id))
 })
 
 // Counting reads every account, so the instances share the result for a minute.

@@ -37,19 +37,26 @@ socket.on('welcome', async ({ user, instance }) => {
   $('status').textContent = `You are ${user}, connected to ${instance}.`
   $('login').hidden = true
   $('chat').hidden = false
+  for (const message of (await (await request('messages'))?.json()) ?? []) show(message)
   const stats = await (await request('stats'))?.json()
   if (stats)
     $('stats').textContent = `Accounts: ${stats.accounts}, as counted by ${stats.countedBy}.`
 })
 
-socket.on('message', ({ user, text }) => {
+socket.on('message', show)
+
+/** A message may arrive both live and with the history, in either order. */
+function show({ id, user, text }) {
+  const next = [...$('messages').children].find(({ value }) => value >= id)
+  if (next?.value === id) return
   const item = document.createElement('li')
+  item.value = id
   // Unlike innerHTML, textContent does not interpret what a user wrote.
   item.textContent = `${user}: ${text}`
-  $('messages').append(item)
+  $('messages').insertBefore(item, next ?? null)
   if ($('messages').children.length > 200) $('messages').firstChild.remove()
   item.scrollIntoView({ block: 'nearest' })
-})
+}
 
 // The socket reconnects by itself unless the server has turned it away.
 for (const event of ['connect_error', 'disconnect']) {

@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../support/command.ts'
 import { IS_NIGHTLY } from '../../support/nightly.ts'
+import { hasS3Server, S3_BUCKET, S3_KEYS, S3_SERVER } from '../../support/s3-server.ts'
 import {
   CHAT,
   CHAT_IMAGE,
@@ -13,7 +14,14 @@ import {
   USER_COMMAND,
 } from '../support/chat-deploys.ts'
 
-const env = { RAFTBASE_SECRET: randomBytes(32).toString('hex') }
+const env = {
+  RAFTBASE_SECRET: randomBytes(32).toString('hex'),
+  // Only compose.archive.yaml passes these on.
+  RAFTBASE_ARCHIVE: `s3://${S3_BUCKET}/chat`,
+  AWS_ENDPOINT_URL: 'http://storage:7070',
+  AWS_ACCESS_KEY_ID: S3_KEYS.accessKeyId,
+  AWS_SECRET_ACCESS_KEY: S3_KEYS.secretAccessKey,
+}
 /** Each is laid over the example's compose.yaml. The host name hides the service's alias in /etc/hosts. */
 const DISKS = {
   'a shared volume': 'services: { chat: { hostname: chat-instances } }',
@@ -98,3 +106,58 @@ test.for(kinds)('instances with %s survive deploys', { timeout: 900_000 }, async
   await docker('rm', '--force', '--volumes', voters[0]!)
   await checks.after('outage')
 })
+
+test.runIf(hasS3Server('the chat with an archive'))(
+  'the messages survive down --volumes [nightly]',
+  { timeout: 900_000 },
+  async () => {
+    const project = `raftbase-chat-${randomBytes(4).toString('hex')}`
+    const storage = `${project}-storage`
+    const files = ['-f=compose.yaml', '-f=compose.archive.yaml', '-f=-']
+    const network = `networks: { default: { name: ${project}, external: true } }`
+    const compose = (...args: string[]) =>
+      run('docker', ['compose', '-p', project, ...files, ...args], network)
+    await docker('network', 'create', project)
+    onTestFinished(async ({ task }) => {
+      if (task.result?.state === 'fail') console.log(await compose('logs'))
+      await compose('down', '--volumes')
+      await docker('rm', '--force', storage)
+      await docker('network', 'rm', project)
+    })
+    const place = [`--name=${storage}`, `--network=${project}`, '--network-alias=storage']
+    const server = `mkdir -p /data/${S3_BUCKET} /meta && exec /server --quiet --access "$0" --secret "$1" posix --sidecar=/meta /data`
+    const command = ['sh', '-c', server, S3_KEYS.accessKeyId, S3_KEYS.secretAccessKey]
+    await docker(
+      'run',
+      '--detach',
+      ...place,
+      `--volume=${S3_SERVER}:/server:ro`,
+      CHAT_IMAGE,
+      ...command,
+    )
+
+    const headers = { 'content-type': 'application/json', cookie: '' }
+    const said: { text: string }[] = []
+    for (const text of ['one', 'two', 'three']) {
+      await compose('up', '--detach')
+      await expect
+        .poll(async () => (await compose('logs')).match(/listens on/g), {
+          timeout: 90_000,
+          interval: 1000,
+        })
+        .toHaveLength(3)
+      const url = `http://${(await compose('port', 'chat', '3000')).trim()}`
+      const post = (path: string, body: object) =>
+        fetch(url + path, { method: 'POST', headers, body: JSON.stringify(body) })
+      if (said.length === 0) {
+        const login = await post('/login', { user: 'ada', password: 'correct horse' })
+        headers.cookie = login.headers.get('set-cookie')!.split(';')[0]!
+      }
+      expect((await compose('logs')).includes('It stopped in order')).toBe(said.length > 0)
+      expect(await (await fetch(`${url}/messages`, { headers })).json()).toMatchObject(said)
+      expect((await post('/messages', { text })).status).toBe(204)
+      said.push({ text })
+      await compose('down', '--volumes')
+    }
+  },
+)

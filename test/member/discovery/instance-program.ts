@@ -9,7 +9,13 @@ import type * as Library from '../../../member/src/sdk/index.ts'
 
 const [library, manner] = process.argv.slice(2)
 const { openCluster } = createRequire(import.meta.url)(library!) as typeof Library
-const cluster = await openCluster(process.env['LOG'] === undefined ? {} : { logLevel: 'info' })
+const { LOG, RAFTBASE_DISCOVER, RAFTBASE_LISTEN_HOST, RAFTBASE_BASE_PORT } = process.env
+const at = (offset: number) => `${RAFTBASE_LISTEN_HOST}:${Number(RAFTBASE_BASE_PORT) + offset}`
+const alone = { clientUrl: `http://${at(0)}`, peerUrl: `http://${at(1)}`, apiAddr: at(3) }
+const cluster = await openCluster({
+  ...(RAFTBASE_DISCOVER === '' ? alone : {}),
+  ...(LOG === undefined ? {} : { logLevel: 'info' }),
+})
 const key = `count/${process.pid}`
 const stopping = new AbortController()
 const fail = (error: unknown): void => {

@@ -15,6 +15,7 @@ const FIXED_SEEDS: Partial<Record<ScenarioName, readonly number[]>> = {
   'the number of voters rises and falls with the setting': [],
   'a member that keeps failing is started less and less often': [],
   'random deploys': [],
+  'deploys leave no gap in the archive, and fail no write': [],
   'no seat leaves a volume for its placement': [],
   'no seat moves for its placement while a voter is missing': [],
   'an instance that ends at any moment of a move costs no majority': [],

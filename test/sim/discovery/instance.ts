@@ -6,6 +6,9 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import type { Place } from '../../../lib/placement/survival.ts'
 import type { Prng } from '../../../lib/prng.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
+import { EmbeddedArchive } from '../../../member/src/server/archive/embedded/embedded-archive.ts'
+import type { ArchiveKeys } from '../../../member/src/server/archive/keys.ts'
+import { type ArchivePolicy, DEFAULT_POLICY } from '../../../member/src/server/archive/policy.ts'
 import { urlOf } from '../../../member/src/server/discovery/addresses.ts'
 import { Agent } from '../../../member/src/server/discovery/agent.ts'
 import type { CreatePolicy } from '../../../member/src/server/discovery/decide.ts'
@@ -33,6 +36,7 @@ import { SimTransport } from '../../../member/src/simulator/environment/transpor
 import type { World } from '../../../member/src/simulator/environment/world.ts'
 import type { Trace } from '../../../member/src/simulator/trace.ts'
 import { PEER_PROTOCOL_VERSION } from '../../../member/src/store/transport/options.ts'
+import type { Bucket } from './bucket.ts'
 
 const SETTINGS = {
   ...nodeSettings({
@@ -53,6 +57,10 @@ export interface InstanceSettings {
   readonly voterCount: number
   readonly create: CreatePolicy
   readonly names: readonly string[]
+  /** With a bucket, the instance has an archive. */
+  readonly bucket?: () => Bucket
+  readonly keys?: ArchiveKeys
+  readonly policy?: ArchivePolicy
   readonly hasLongGrace?: boolean
   /** The program takes this long to call `openCluster()`. */
   readonly startMs?: number
@@ -75,7 +83,7 @@ export interface Host {
     readonly nameOf: (id: MemberId) => string
     onLog(instance: Instance, fields: object, message: string): void
     onMemberStart(instance: Instance, assignment: Assignment): void
-    onAcknowledged(cluster: string, key: Uint8Array): void
+    onAcknowledged(cluster: string, key: Uint8Array, revision: number): void
     onDisruption(what: string): void
   }
   readonly newId: () => string
@@ -204,6 +212,14 @@ export class Instance {
     const survivor = new Survivor({ ...common, fs, prng, segmentBytes: SETTINGS.segmentBytes })
     const directory = new InstanceDirectory({ fs, path, survivor, newId })
     await directory.load()
+    const warn = (kind: string, message: string): void => {
+      if (!life.process.isAlive) return
+      this.warnings.add(kind)
+      platform.trace.log(this.name, `warns: ${message}`)
+    }
+    const { bucket, keys = [], policy = DEFAULT_POLICY } = settings
+    const store = bucket?.().storeOf(this.name, life.process, prng)
+    const storage = { fs, keys, policy, freeBytes: () => Promise.resolve(undefined) }
     life.agent = new Agent({
       ...common,
       ...settings,
@@ -212,11 +228,9 @@ export class Instance {
       network: platform.discoveryOf(this),
       facts: { program: this.name, keepsDisk, voterCount, ...settings.place },
       localAddress: this.address!,
-      warn: (kind, message) => {
-        if (!life.process.isAlive) return
-        this.warnings.add(kind)
-        platform.trace.log(this.name, `warns: ${message}`)
-      },
+      warn,
+      archive: store && new EmbeddedArchive({ ...common, ...storage, store, warn }),
+      mayRestore: store !== undefined,
       onRoute: (route) => {
         life.route = route
         life.isOpen ||= route.isOpen

@@ -2,6 +2,7 @@
 
 import type { Mutant } from '../mutant.ts'
 import { ACCIDENT_MUTANTS } from './accident-mutants.ts'
+import { ARCHIVING_MUTANTS } from './archiving-mutants.ts'
 import { inFile } from './mutant-rows.ts'
 import { SEAT_MUTANTS } from './seat-mutants.ts'
 import { SPREAD_MUTANTS } from './spreading.ts'
@@ -187,7 +188,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'creates-forbidden',
       what: 'create=never is ignored',
-      from: "create === 'never' || ",
+      from: "(create === 'never' && !mayRestore) || ",
       to: '',
       discovery: 'the setting create forbids a cluster, or allows one of one',
       caughtBy: ['scenario'],
@@ -195,8 +196,8 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'creates-stopping',
       what: 'stopping instances create a cluster',
-      from: "'never' || self.phase !== 'running'",
-      to: "'never'",
+      from: "!mayRestore) || self.phase !== 'running'",
+      to: '!mayRestore)',
       discovery: 'stopping instances create nothing',
       caughtBy: ['scenario'],
     },
@@ -438,8 +439,8 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
     {
       name: 'ignores-programs',
       what: 'the last voter exits while programs make calls',
-      from: "ours.every(({ phase }) => phase === 'closed')",
-      to: 'true',
+      from: "return ours.every(({ phase }) => phase === 'closed')",
+      to: 'return true',
       discovery: 'the last voter waits for a program, but not beyond its grace period',
       caughtBy: ['planned change'],
     },
@@ -447,6 +448,7 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   ...SEAT_MUTANTS,
   ...SPREAD_MUTANTS,
   ...ACCIDENT_MUTANTS,
+  ...ARCHIVING_MUTANTS,
   ...inFile('directory.ts', [
     {
       name: 'consent-unsynced',

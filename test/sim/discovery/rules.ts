@@ -7,6 +7,8 @@
 //   committed.
 // - A cluster whose seats have filled has every acknowledged write. A recovery needs an order, and
 //   keeps what any survivor had applied.
+// - An archive is restored only when the scenario allows it, and never gives way to an empty
+//   cluster. The restored one has the writes that were due, and repeats no revision.
 // - A leader does not keep repeating a change that fails.
 
 import { RaftbaseError } from '../../../lib/errors.ts'
@@ -44,6 +46,8 @@ interface ClusterFacts {
   removed: ReadonlySet<MemberId>
   hasStarted: boolean
   readonly acknowledged: Uint8Array[]
+  /** Earlier clusters have acknowledged revisions up to this one. */
+  readonly usedRevision: number
   /** A person's order sets this to the acknowledged writes that some survivor had applied. */
   recoverable?: readonly Uint8Array[]
 }
@@ -57,6 +61,9 @@ export class Rules {
   readonly #homes = new Map<MemberId, Instance>()
   readonly #discarded = new Set<MemberId>()
   #refusalCount = 0
+  readonly #acknowledgedAtMs = new Map<Uint8Array, number>()
+  #usedRevision = 0
+  #restorable: { readonly from: string; readonly writes: readonly Uint8Array[] } | undefined
   /** While this is true, no write may fail and no instance may need SIGKILL. */
   isPlanned = false
 
@@ -157,8 +164,26 @@ export class Rules {
     this.#check('planned change', !this.isPlanned, what)
   }
 
-  onAcknowledged(cluster: string, key: Uint8Array): void {
-    this.clusters.get(cluster)!.acknowledged.push(key)
+  onAcknowledged(cluster: string, key: Uint8Array, revision: number): void {
+    const { acknowledged, usedRevision } = this.clusters.get(cluster)!
+    this.#check('tokens', revision > usedRevision, `revision ${revision} is used again`)
+    this.#usedRevision = Math.max(this.#usedRevision, revision)
+    this.#acknowledgedAtMs.set(key, this.#platform.world.nowMs)
+    acknowledged.push(key)
+  }
+
+  /** The latest cluster may now be restored, without the writes of the last `lagMs`. */
+  allowRestore(lagMs: number): void {
+    const [from, { acknowledged }] = [...this.clusters].at(-1)!
+    const dueMs = this.#platform.world.nowMs - lagMs
+    const due = acknowledged.filter((key) => this.#acknowledgedAtMs.get(key)! <= dueMs)
+    this.#restorable = { from, writes: lagMs === 0 ? acknowledged : due }
+  }
+
+  /** True once a restored cluster serves, after the last `allowRestore`. */
+  get hasRestored(): boolean {
+    const { running } = this.#platform
+    return running.some((one) => one.isOpen && one.report!.cluster !== this.#restorable?.from)
   }
 
   onRecoveryOrder(cluster: string): void {
@@ -177,13 +202,21 @@ export class Rules {
   }
 
   #checkConsent(instance: Instance, report: Report, before: string | undefined): void {
-    const { cluster, predecessors, founding } = report
+    const { cluster, predecessors, founding, awaitsBase } = report
     const isKept = before === undefined || predecessors.includes(before)
     this.#check('consent', isKept, `${instance.name} leaves ${before} for ${cluster}`)
     const isDurable = durableRecord(instance)?.cluster === cluster
     this.#check('consent', isDurable, `${instance.name} reports a cluster before its fsync`)
     if (cluster === undefined || this.clusters.has(cluster)) return
-    const inherited = founding ? [] : this.clusters.get(predecessors.at(-1)!)?.recoverable
+    const archived = this.#restorable?.writes
+    this.#check('restore', !awaitsBase || archived, `${instance.name} restores a living cluster`)
+    this.#check(
+      'restore',
+      !founding || !archived,
+      `${instance.name} begins empty beside an archive`,
+    )
+    const kept = awaitsBase ? archived : this.clusters.get(predecessors.at(-1)!)?.recoverable
+    const inherited = founding ? [] : kept
     this.#check('recovery', inherited, `${instance.name} recovers without an order`)
     const voters = founding?.voters.map((name) => memberIdOf(founding.token, name, 1)) ?? []
     this.#check('member ID', new Set(voters).size === voters.length, 'a voter is proposed twice')
@@ -192,6 +225,7 @@ export class Rules {
       confState: { voters, votersOutgoing: [], learners: [] },
       removed: new Set(),
       hasStarted: founding === undefined,
+      usedRevision: awaitsBase ? this.#usedRevision : 0,
       acknowledged: [...(inherited ?? [])],
     })
   }

@@ -1,6 +1,7 @@
 // Every run of the simulation of discovery, by name. A name and a seed determine a run completely.
 
 import { ACCIDENTS } from './accidents.ts'
+import { ARCHIVING } from './archiving.ts'
 import { DEPLOYS } from './deploys.ts'
 import { FORMING } from './forming.ts'
 import type { Platform, Scenario } from './platform.ts'
@@ -29,6 +30,7 @@ export const SCENARIOS = {
   ...SPREADING,
   ...RECOVERING,
   ...ACCIDENTS,
+  ...ARCHIVING,
 }
 
 export type ScenarioName = keyof typeof SCENARIOS

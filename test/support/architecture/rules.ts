@@ -184,6 +184,8 @@ function isCompositionRoot(path: string): boolean {
     'member/src/server/boot/front-ends.ts',
     'member/src/server/boot/open-directory.ts',
     'member/src/server/discovery/',
+    'member/src/server/archive/embedded/',
+    'member/src/server/archive/rewind.ts',
     'member/src/sdk/discovery/instance-host.ts',
     'member/src/simulator/',
   ])

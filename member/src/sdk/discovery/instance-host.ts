@@ -7,6 +7,8 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { randomId, systemPrng } from '../../../../lib/prng.ts'
 import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
 import { createLogger, type Logger } from '../../../../lib/telemetry/logger.ts'
+import type { ArchiveChoice } from '../../config/archive-variables.ts'
+import type { OpenedArchive } from '../../server/archive/embedded/open-archive.ts'
 import { findStore, refuseEtcdData } from '../../server/boot/etcd-data.ts'
 import { ignoreInGit } from '../../server/boot/ignore-data.ts'
 import { InstanceProbes } from '../../server/discovery/probes.ts'
@@ -40,6 +42,7 @@ import type { OwnSeat } from './routed-channel.ts'
 
 export interface InstanceSettings extends Discovery, Seating {
   readonly config: MemberConfig
+  readonly archive?: ArchiveChoice | undefined
   readonly program: string
   readonly logLevel: LogLevel
 }
@@ -65,7 +68,9 @@ export class InstanceHost {
   #phase: Phase = 'running'
   #agent: Agent | undefined
   #lastRoute = ''
-  #create: Seating['create']
+  #archive: OpenedArchive | undefined
+  /** True if this process has been a client of a cluster, as a standby worker. */
+  #knowsCluster = false
   #cause: StopCause = 'close'
   #isServed = false
   /** The directories in which this instance has been during the current outage. */
@@ -90,7 +95,6 @@ export class InstanceHost {
     this.#log = createLogger({ level, destination })
     const postMessage = (batch: readonly unknown[]): void => send({ type: 'responses', batch })
     this.port = new MemberPort({ postMessage }, this.#log)
-    this.#create = settings.create
     this.#dataDir = settings.config.dataDir
     this.#localAddress = addressOf(host ?? '127.0.0.1', basePort)
     this.#ports = `the ports ${basePort} to ${basePort + PORT_OFFSETS.api}`
@@ -137,6 +141,7 @@ export class InstanceHost {
       await this.#serve()
     } finally {
       this.#closing.abort()
+      this.#archive?.close()
       this.#common.network.close()
       await this.#probes.close()
     }
@@ -183,7 +188,7 @@ export class InstanceHost {
       }
       return undefined
     } finally {
-      if (locator.cluster !== undefined) this.#create = 'never'
+      this.#knowsCluster = locator.cluster !== undefined
       check.cancel()
       locator.stop()
     }
@@ -208,6 +213,11 @@ export class InstanceHost {
   async #runAgents(): Promise<void> {
     refuseOtherLayouts(this.#dataDir)
     checkMisplaced(this.#dataDir, this.#warn)
+    if (this.#settings.archive !== undefined) {
+      const { openArchive } = await import('../../server/archive/embedded/open-archive.ts')
+      const context = { ...this.#common, dataDir: this.#dataDir }
+      this.#archive = await openArchive(this.#settings.archive, context)
+    }
     // If the directory cannot be written, the next call says why.
     await ignoreInGit(this.#dataDir).catch((err) =>
       this.#log.warn({ err }, '.gitignore not written'),
@@ -242,12 +252,15 @@ export class InstanceHost {
     // A process without discovery may hold the directory until the deploy has stopped it.
     const waiting = { ...this.#common, waitMs: PREDECESSOR_MS, signal: this.#closing.signal }
     await startAfterPredecessor(() => directory.load(), waiting)
+    const knowsCluster =
+      this.#knowsCluster || (directory.record === undefined && belongsToCluster(this.#dataDir))
     return new Agent({
       ...this.#common,
       directory,
       facts: { program, voterCount, keepsDisk: keepsDisk(path), ...ownPlace(zone) },
-      create:
-        directory.record === undefined && belongsToCluster(this.#dataDir) ? 'never' : this.#create,
+      create: knowsCluster ? 'never' : this.#settings.create,
+      archive: this.#archive?.archive,
+      mayRestore: this.#archive !== undefined && !knowsCluster,
       hasLongGrace: process.env['KUBERNETES_SERVICE_HOST'] !== undefined,
       localAddress: this.#localAddress,
       newId: randomId,
@@ -256,6 +269,7 @@ export class InstanceHost {
         path,
         probes: this.#probes,
         attach: (running) => this.#attach(running),
+        skipsTransfer: () => this.#agent?.report.archiving?.stage === 'ended',
       }),
     })
   }
@@ -316,18 +330,19 @@ interface MemberParts {
   readonly log: Logger
   readonly probes: InstanceProbes
   readonly network: HttpsDiscovery
+  readonly skipsTransfer: () => boolean
   readonly attach: (running: RunningMember) => () => Promise<void>
 }
 
 function memberStarter(
   { config: base, tls, host, basePort }: InstanceSettings,
-  { path, log, probes, network, attach }: MemberParts,
+  { path, log, probes, network, attach, skipsTransfer }: MemberParts,
 ): AgentOptions['startMember'] {
   return async (assignment, address) => {
     const listedAs = address && network.reachableAddress(address)
     const { name } = assignment.identity
     const config = seatConfig(base, { name, dataDir: path, tls, host, basePort, listedAs })
-    const running = await startMember(config, { log, assignment, probes }).catch(
+    const running = await startMember(config, { log, assignment, probes, skipsTransfer }).catch(
       (cause: unknown) => {
         if (!(cause instanceof RaftbaseError) || cause.code !== 'ADDRESS_IN_USE') throw cause
         const message = `another program uses port ${String(cause.details['port'])}: stop it, or give all instances another RAFTBASE_BASE_PORT`

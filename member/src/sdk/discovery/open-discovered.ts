@@ -4,6 +4,7 @@
 import { closedError } from '../../client/rpc-client.ts'
 import type { ClientTls } from '../../client/credentials.ts'
 import { createLogger } from '../../../../lib/telemetry/logger.ts'
+import { type ArchiveChoice, archiveVariables } from '../../config/archive-variables.ts'
 import { PORT_OFFSETS } from '../../server/discovery/addresses.ts'
 import { withEnvironment } from '../embed/environment.ts'
 import { guarded, logLine, type MemberLogger } from '../embed/logger.ts'
@@ -35,6 +36,7 @@ import { locatingChannel, type RoutedChannel, routedChannel } from './routed-cha
 export async function openDiscovered(
   own: DiscoverOptions & SeatOptions,
   options: Omit<MemberOptions, 'instance'> & { readonly tls: ClientTls | undefined },
+  archive?: ArchiveChoice,
 ): Promise<OpenedClient> {
   const { logger: given, signal, user, password, tls, ...others } = options
   checkOptions('openCluster', own, { ...DISCOVER_VALIDATORS, ...SEAT_VALIDATORS })
@@ -43,7 +45,8 @@ export async function openDiscovered(
   const account = accountOf('openCluster', { user, password })
   const discovery = readDiscovery({ ...own, tls })
   const seating = readSeating(own, discovery)
-  const config = configOf(withEnvironment(settings, warner(given), Object.values(VARIABLES)))
+  const variables = [...Object.values(VARIABLES), ...archiveVariables(archive)]
+  const config = configOf(withEnvironment(settings, warner(given), variables))
   const logger = given ?? (settings.logLevel && createLogger({ level: config.logLevel }))
   if (!seating.votes) {
     if (config.listenMetrics.length > 0 || seating.listenMetrics?.length) {
@@ -59,7 +62,11 @@ export async function openDiscovered(
   if (lostSignal !== undefined) warner(logger)('lostSignal', lostSignal)
   const channel = routedChannel(discovery.tls, account)
   const logLevel = logger === undefined ? 'warn' : config.logLevel
-  const instance = new Instance(channel, { ...discovery, ...seating, config, logLevel }, logger)
+  const instance = new Instance(
+    channel,
+    { ...discovery, ...seating, config, logLevel, archive },
+    logger,
+  )
   return whenServed(instance, instance, signal)
 }
 

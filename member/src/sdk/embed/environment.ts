@@ -8,6 +8,7 @@ import { suggest } from '../../../../lib/config/suggest.ts'
 import { parseBoolean, unwrap } from '../../../../lib/config/typed-text.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { hasMemberData } from '../../server/boot/etcd-data.ts'
+import { ARCHIVE_SETTINGS } from '../../config/archive-variables.ts'
 import { isForeignVariable } from '../../config/foreign-variables.ts'
 import { parseDataDir } from '../../config/setting-values.ts'
 import { ENVIRONMENT_PREFIX } from '../../config/settings.ts'
@@ -138,10 +139,13 @@ function adviceOn(field: string, options: Readonly<Record<string, unknown>>): st
   if (OF_DISCOVERY.includes(name)) {
     return `this instance does not use discovery. Call openCluster() with RAFTBASE_DISCOVER and RAFTBASE_SECRET set (${DOCS_URL}/deploying.md), or unset the variable.`
   }
+  if (['archive', ...ARCHIVE_SETTINGS].includes(name)) {
+    return `this instance does not archive. Call openCluster() with RAFTBASE_ARCHIVE set, and without join or initialCluster (${DOCS_URL}/automatic-restore.md), or unset the variable.`
+  }
   if (ALWAYS_READ.includes(name) || isForeignVariable(field)) return undefined
   const option = OPTIONS.get(name)
   if (option === undefined) {
-    const meant = suggest(name, [...OF_DISCOVERY, 'standalone', 'data-dir'])
+    const meant = suggest(name, [...OF_DISCOVERY, 'standalone', 'data-dir', 'archive'])
     const remedy = meant && `Did you mean ${variable(ENVIRONMENT_PREFIX, meant)}?`
     return `the library reads no such variable. ${remedy ?? 'Unset it for this program.'}`
   }

@@ -6,6 +6,7 @@ import { type JoinOptions, urlsOf } from '../connect.ts'
 import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
 import { accountOf, type LoginOptions } from '../login-options.ts'
 import { CALL_VALIDATORS, checkArgument, FLAG } from '../options.ts'
+import { type ArchiveChoice, archiveVariables } from '../../config/archive-variables.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { warner } from '../warnings.ts'
 import {
@@ -51,6 +52,13 @@ export interface MemberOptions extends MemberSettings, LoginOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+/** @internal */
+interface Opening {
+  readonly isShared: boolean
+  /** Only a shared member has one. */
+  readonly archive?: ArchiveChoice | undefined
+}
+
 /**
  * Starts a member and resolves once it is listening. Requests then wait for a majority. Rejects
  * with the startup error, such as CONFIG_INVALID or ADDRESS_IN_USE. With `join`, it resolves once
@@ -81,7 +89,7 @@ export async function startMember(options: MemberOptions = {}): Promise<Embedded
  */
 export async function start(
   options: Omit<MemberOptions, 'instance'>,
-  opening?: { readonly isShared: boolean },
+  opening?: Opening,
 ): Promise<EmbeddedMember> {
   const { logger, signal, user, password, join: givenJoin, standalone, ...given } = options
   const account = accountOf('startMember', { user, password })
@@ -109,11 +117,12 @@ export async function start(
   const warn = warner(log)
   const settings = opening === undefined ? given : withDataDirVariable(given, warn)
   const config = configOf(settings)
-  warnOfVariables({ ...options, ...settings }, warn)
+  warnOfVariables({ ...options, ...settings }, warn, archiveVariables(opening?.archive))
   warnOfWatcher(config.dataDir, warn)
   warnOfUnusedSettings(settings, config, log)
   const host = {
     isShared: opening?.isShared === true,
+    archive: opening?.archive,
     warn,
     logger: log,
     account,
@@ -122,7 +131,8 @@ export async function start(
   }
   if (join === undefined) {
     const peersExpected = expectsPeers(standalone) ? 'production' : undefined
-    if (host.isShared && given.dataDir === undefined) warnOfNewStore(config.dataDir, warn)
+    const mayLoseStore = host.isShared && !host.archive && given.dataDir === undefined
+    if (mayLoseStore) warnOfNewStore(config.dataDir, warn)
     return launch(config, { ...host, unmanaged: { peersExpected } }, signal)
   }
   const credentials = host.credentials()
@@ -139,14 +149,14 @@ export async function start(
 
 async function launch(
   config: MemberConfig,
-  host: Host & { readonly isShared: boolean; readonly unmanaged: UnmanagedThreadData },
+  host: Host & Opening & { readonly unmanaged: UnmanagedThreadData },
   signal: AbortSignal | undefined,
 ): Promise<EmbeddedMember> {
   signal?.throwIfAborted()
-  const { logger, unmanaged } = host
+  const { logger, unmanaged, archive } = host
   const logLevel = logger === undefined ? 'silent' : config.logLevel
   const worker = host.isShared
-    ? new SharedThread({ config, logLevel, unmanaged })
+    ? new SharedThread({ config, logLevel, unmanaged, archive })
     : startMemberThread({ config, logLevel, unmanaged })
   const member = new EmbeddedMember(worker, { name: config.name, ...host })
   await member.waitForStart(explainSecondStart(member, config.dataDir), signal)

@@ -8,6 +8,8 @@ import { createLogger, LogLevels } from '../../../../lib/telemetry/logger.ts'
 import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
 import { type Account, withLogin } from '../../client/login.ts'
 import { RpcClient, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
+import type { ArchiveChoice } from '../../config/archive-variables.ts'
+import type { LoneArchive } from '../../server/archive/embedded/lone-archive.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { type RunningMember, startMember } from '../../server/boot/server.ts'
 import { serveExpiry, type TestThreadData } from '../testing/expiry-port.ts'
@@ -21,6 +23,7 @@ import type { FromMember, ToMember } from './port-messages.ts'
 import { startAfterPredecessor } from './predecessor.ts'
 import { revokeAll } from './process/revocation.ts'
 import { serializeError } from './serialized-error.ts'
+import type { FinishRequest } from './sharing/archive-exit.ts'
 import { type HostRequest, SharingHost } from './sharing/host.ts'
 import { startDuties, type UnmanagedThreadData } from './unmanaged/duties.ts'
 import { warnOfLine } from './unmanaged/log-warnings.ts'
@@ -33,13 +36,14 @@ export interface ThreadData {
   readonly predecessorWaitMs: number
   /** True if others who open the data directory may use this member. */
   readonly isShared?: boolean
+  readonly archive?: ArchiveChoice | undefined
   readonly managed?: ManagedThreadData
   readonly unmanaged?: UnmanagedThreadData
   readonly test?: TestThreadData
 }
 
 const port = parentPort!
-const { config, logLevel, predecessorWaitMs, isShared, managed, unmanaged, test } =
+const { config, logLevel, predecessorWaitMs, isShared, archive, managed, unmanaged, test } =
   workerData as ThreadData
 const outbox = new Outbox<FromMember>(port)
 const stopping = new AbortController()
@@ -58,19 +62,25 @@ const log = createLogger({
 const parts = managed && openThreadParts(managed, { log, levels }, (one) => outbox.send(one))
 const host = isShared === true ? new SharingHost(port, log) : undefined
 
-async function run(): Promise<void> {
+async function run(opened: { archive?: LoneArchive }): Promise<void> {
   raiseAddressTimeout()
   const earlyMessages: ToMember[] = []
   let serve = (message: ToMember): void => {
     if (message.type === 'stop') stopping.abort()
     else earlyMessages.push(message)
   }
-  port.on('message', (batch: unknown[] | HostRequest) => {
+  port.on('message', (batch: unknown[] | HostRequest | FinishRequest) => {
     if (Array.isArray(batch)) for (const message of unpack<ToMember>(batch)) serve(message)
+    else if (batch !== 'resume' && 'finished' in batch) void finishArchive(opened.archive, batch)
     else void host?.request(batch)
   })
   const attempt = host ? await host.elected(config, stopping.signal) : { predecessorWaitMs }
   if (attempt === undefined) return
+  if (archive !== undefined) {
+    const { LoneArchive: Lone } = await import('../../server/archive/embedded/lone-archive.ts')
+    opened.archive = await Lone.open(archive, { config, log, warn, signal: stopping.signal })
+    await opened.archive.prepare()
+  }
   const waitMs = attempt.predecessorWaitMs
   const deps = { log, signal: stopping.signal, live: parts?.live, application: parts?.application }
   const waiting = { ...deps, waitMs, clock: systemClock, timers: systemTimers }
@@ -80,7 +90,9 @@ async function run(): Promise<void> {
     startMember(config, { ...deps, testClock, skipsTransfer })
   const member = await startAfterPredecessor(start, waiting)
   if (test !== undefined) serveExpiry(test.expiryPort, member.node)
+  if (member.node.member && opened.archive) await opened.archive.attach(member.node.member)
   const stop = Promise.withResolvers<void>()
+  if (stopping.signal.aborted) stop.resolve()
   serve = servingCalls(member, stop.resolve)
   for (const message of earlyMessages) serve(message)
   publishState(member)
@@ -91,9 +103,16 @@ async function run(): Promise<void> {
   endDuties?.()
   if (failure !== undefined) outbox.send({ type: 'failed', error: serializeError(failure) })
   else await host?.drain()
+  if (failure === undefined) await opened.archive?.finish()
   await member.stop()
   await host?.close()
   outbox.send({ type: 'stopped' })
+}
+
+async function finishArchive(lone: LoneArchive | undefined, { finished }: FinishRequest) {
+  // A guest in this process may be blocked by the exit, so nothing waits for the guests.
+  void host?.drain()
+  if ((await lone?.finish()) !== false) Atomics.store(finished, 0, 1)
 }
 
 function servingCalls(member: RunningMember, stop: () => void): (message: ToMember) => void {
@@ -153,12 +172,14 @@ function publishState({ node }: RunningMember): void {
 
 /** Resolves when the member has stopped and the program has been notified. */
 async function runThread(): Promise<void> {
+  const opened: { archive?: LoneArchive } = {}
   try {
-    await run()
+    await run(opened)
   } catch (error) {
     await host?.close()
     outbox.send({ type: 'refused', error: serializeError(error) })
   }
+  opened.archive?.close()
   outbox.flush()
   parts?.end()
   // This lets the thread end. Deno's port has no `close`.

@@ -4,6 +4,7 @@ import type { EventEmitter } from 'node:events'
 import { isClientInstance, isManaged } from '../embed/managed/settings.ts'
 import { defined } from '../../../../lib/defined.ts'
 import { dial } from '../../client/dial.ts'
+import { chooseArchive } from '../../config/archive-variables.ts'
 import type { Cluster } from '../cluster.ts'
 import { CONNECT_VALIDATORS, type ConnectOptions, readConnectOptions } from '../connect.ts'
 import { openDiscovered } from '../discovery/open-discovered.ts'
@@ -25,6 +26,11 @@ export interface OpenOptions extends MemberOptions, DiscoverOptions, SeatOptions
    * of a member cannot be combined with it.
    */
   readonly endpoints?: ConnectOptions['endpoints'] | undefined
+  /**
+   * The instances copy every change to this `s3://BUCKET/PREFIX` or directory, and restore from it
+   * when none of them has data. It defaults to RAFTBASE_ARCHIVE.
+   */
+  readonly archive?: string | undefined
   /** The TLS settings for https endpoints, or the certificates that replace `secret`. */
   readonly tls?: ConnectOptions['tls']
   /**
@@ -65,6 +71,10 @@ const OBJECT: Validator = {
   accepted: 'an object',
   isValid: (value) => typeof value === 'object' && value !== null,
 }
+const LOCATION: Validator = {
+  accepted: 's3://BUCKET/PREFIX or a directory',
+  isValid: (value) => value === undefined || typeof value === 'string',
+}
 const CLIENT_VALIDATORS = { ...CONNECT_VALIDATORS, logger: OBJECT, signal: CALL_VALIDATORS.signal }
 const NEEDS_ENDPOINTS: Validator = {
   accepted: 'nothing unless endpoints or discover is given',
@@ -98,15 +108,21 @@ export async function openCluster(options: OpenOptions = {}): Promise<OpenedClus
 async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedCluster> {
   const { discover, secret, basePort, voters, create, vote, listenHost, zone, ...others } = options
   const discovery = { discover, secret, basePort, voters, create, vote, listenHost, zone }
-  const { endpoints, tls, ...memberOptions } = others
+  const { endpoints, tls, archive: location, ...memberOptions } = others
   const { logger, signal, user, password } = options
   if (logger !== undefined) mustLog(logger)
   if (signal !== undefined) checkArgument('openCluster', 'signal', signal, CALL_VALIDATORS.signal)
   signal?.throwIfAborted()
   if (endpoints === undefined) {
     const isConfigured = isClientInstance() || isManaged()
+    checkArgument('openCluster', 'archive', location, LOCATION)
+    const archive = chooseArchive(location)
+    if (archive !== undefined && isConfigured) {
+      const message = `${archive.field} has no effect in a pod of a RaftCluster or under raftbase dev: set spec.archive in the RaftCluster instead.`
+      warner(logger)('archive', message)
+    }
     if (hasDiscovery(discovery) && !isConfigured) {
-      return openDiscovered(discovery, { ...memberOptions, tls })
+      return openDiscovered(discovery, { ...memberOptions, tls }, archive)
     }
     const unused = Object.keys(defined(discovery)).join(', ')
     if (unused !== '' && !isConfigured) {
@@ -114,7 +130,9 @@ async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedClust
       warner(logger)('discovery', message)
     }
     if (!hasDiscovery(discovery)) checkArgument('openCluster', 'tls', tls, NEEDS_ENDPOINTS)
-    return isClientInstance() ? openManagedClient(memberOptions) : openSharedMember(memberOptions)
+    return isClientInstance()
+      ? openManagedClient(memberOptions)
+      : openSharedMember(memberOptions, isConfigured ? undefined : archive)
   }
   checkOptions('openCluster', options, CLIENT_VALIDATORS)
   const { urls, access } = readConnectOptions('openCluster', { endpoints, tls, user, password })

@@ -1,5 +1,7 @@
 // Opens the member of `openCluster`, which the workers of one machine share.
 
+import type { ArchiveChoice } from '../../config/archive-variables.ts'
+import { invalid } from '../discovery/options.ts'
 import type { EmbeddedMember } from '../embed/member.ts'
 import { type MemberOptions, start } from '../embed/start-member.ts'
 
@@ -7,7 +9,14 @@ import { type MemberOptions, start } from '../embed/start-member.ts'
  * A member with `join` or `initialCluster` is not shared. In a rolling reload, its new process must
  * not look ready before the member has restarted, or the next member would be stopped too early.
  */
-export function openSharedMember(options: MemberOptions): Promise<EmbeddedMember> {
+export function openSharedMember(
+  options: MemberOptions,
+  archive?: ArchiveChoice,
+): Promise<EmbeddedMember> {
   const isShared = options.join === undefined && options.initialCluster === undefined
-  return start(options, { isShared })
+  if (!isShared && archive?.field === 'archive') {
+    const reason = 'cannot be combined with join or initialCluster: run "raftbase archive" instead'
+    throw invalid(archive.field, reason)
+  }
+  return start(options, { isShared, archive: isShared ? archive : undefined })
 }

@@ -93,7 +93,8 @@ export function decideStart(facts: StartFacts): StartDecision {
 function whyInUse(timeline: Timeline, all: readonly Timeline[], facts: StartFacts) {
   if (successorsOf(timeline, all).length > 0) return undefined
   // A restore writes its mark before the new cluster has a timeline.
-  const claim = timeline.marks.findLast(namesSuccessor)
+  const { index } = endOf(timeline)
+  const claim = timeline.marks.findLast((mark) => namesSuccessor(mark) && mark.index >= index)
   const isWritten = !hasEnded(timeline)
   if (!isWritten && claim === undefined) return undefined
   const isLive = hasMark(timeline, 'live') || !isWritten

@@ -8,6 +8,7 @@ import {
   clusterOf,
   currentTimelines,
   endOf,
+  isUnfinished,
   namesSuccessor,
   successorsOf,
 } from './ancestry.ts'
@@ -44,7 +45,12 @@ export class Relatives {
     const atMs = clock.monotonicMs()
     const claims = marks.filter(namesSuccessor)
     const isAlert = claims.length > 0 || this.conflict !== undefined
-    const pauseMs = Math.min(isAlert ? policy.cleanupMs : SURVEY_MS, policy.retentionMs)
+    // The mark of a restore that was given up stays for good.
+    const isRecent = claims.some(({ timeMs }) => clock.wallMs() - timeMs < SURVEY_MS)
+    const pauseMs = Math.min(
+      isRecent || this.conflict ? policy.cleanupMs : SURVEY_MS,
+      policy.retentionMs,
+    )
     const subject = `${name} ${claims.length}`
     if (subject === this.#surveyed.subject && atMs - this.#surveyed.atMs < pauseMs) return
     if (needsBase && !isAlert) return
@@ -88,9 +94,9 @@ export class Relatives {
     const firstKept = ancestors.findIndex((one) => !isOld(one))
     const old = ancestors.splice(0, firstKept < 0 ? Infinity : firstKept)
     if (old.length > 0) await expiry.check(own.files.findLast(isBase)!)
-    for (const timeline of old) {
+    for (const timeline of [...old, ...all.filter((one) => isUnfinished(one) && isOld(one))]) {
       await removeTimeline(store, timeline)
-      log.info({ timeline: timeline.name }, 'an ancestor expired')
+      log.info({ timeline: timeline.name }, 'an earlier timeline expired')
     }
     for (const timeline of ancestors) {
       const found = findExpired(timeline, { ...policy, ...expiry })

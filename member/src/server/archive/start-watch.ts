@@ -4,7 +4,7 @@ import { hash } from 'node:crypto'
 import type { Clock } from '../../../../lib/clock.ts'
 import { BackupFailure } from '../backup/failure.ts'
 import { decideStart, type StartDecision, type StartFacts } from './decide-start.ts'
-import type { ArchiveStore } from './ports.ts'
+import type { ArchiveStore, ListedFile } from './ports.ts'
 
 /** A caller that has to wait looks again after this time. */
 export const LOOK_MS = 2000
@@ -24,7 +24,7 @@ export class StartWatch {
     const [askedAtMs, nowMs] = [clock.monotonicMs(), clock.wallMs()]
     try {
       const listing = await this.#store.list('')
-      const digest = hash('sha256', listing.map(({ name }) => name).join())
+      const digest = digestOf(listing)
       if (digest !== this.#seen?.digest) this.#seen = { digest, atMs: clock.monotonicMs() }
       return decideStart({ ...policy, listing, nowMs, unchangedMs: askedAtMs - this.#seen.atMs })
     } catch (error) {
@@ -34,4 +34,16 @@ export class StartWatch {
       return decideStart({ ...policy, listing: error, nowMs, unchangedMs: 0 })
     }
   }
+
+  /** Rejects if the archive differs from the last look, except in files that name this cluster. */
+  async mustBeUnchanged(clusterId: string): Promise<void> {
+    const others = (await this.#store.list('')).filter(({ name }) => !name.includes(clusterId))
+    if (digestOf(others) === this.#seen?.digest) return
+    const remedy = 'stop the cluster that writes to it'
+    throw new BackupFailure('INTERRUPTED', 'the archive is still being written', { remedy })
+  }
+}
+
+function digestOf(listing: readonly ListedFile[]): string {
+  return hash('sha256', listing.map(({ name }) => name).join())
 }

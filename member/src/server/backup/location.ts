@@ -5,6 +5,7 @@ import type { Parsed } from '../../../../lib/config/typed-text.ts'
 import { parsePath } from '../../config/setting-values.ts'
 
 export const LOCATION_VARIABLE = 'RAFTBASE_BACKUP_LOCATION'
+export const S3_ENDPOINT_VARIABLES = ['AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL']
 
 /** The ways in which an object can be addressed and encrypted. */
 export const ADDRESSINGS = ['auto', 'path', 'virtual'] as const
@@ -80,6 +81,23 @@ export function parseLocalPath(text: string, workingDirectory: string): Parsed<s
 /** True if the text begins with `/`, `./` or `../`, or is `.` or `..`. */
 export function isExplicitPath(text: string): boolean {
   return /^(\/|\.\.?(\/|$))/.test(text)
+}
+
+/** The default scheme is https, because providers print their endpoints without one. */
+export function parseEndpoint(text: string): Parsed<string> {
+  const url = URL.parse(text.includes('://') ? text : `https://${text}`)
+  if (url === null || !['http:', 'https:'].includes(url.protocol)) {
+    return { ok: false, reason: 'is not an http or https address' }
+  }
+  if (`${url.username}${url.password}${url.search}${url.hash}` !== '') {
+    return { ok: false, reason: 'has a user or a query: give only the address' }
+  }
+  return { ok: true, value: `${url.origin}${url.pathname.replace(/\/+$/, '')}` }
+}
+
+export function parseRegion(text: string): Parsed<string> {
+  const isValid = /^[a-z0-9-]{1,63}$/i.test(text)
+  return isValid ? { ok: true, value: text } : refused('is not a valid region')
 }
 
 function isUrl(text: string): boolean {

@@ -47,7 +47,7 @@ export function holdOf(found: FoundData): Hold | undefined {
   const rival = others
     .filter(({ cluster }) => cluster !== self.cluster && !self.predecessors.includes(cluster!))
     .filter(({ cluster, isHeldBack }) => !isHeldBack && inCluster(listed, cluster).length > 0)
-    .find((one) => (isImported ? (one.memberId ?? one.founding) : isServing(one)))
+    .find((one) => (isImported ? (one.memberId ?? one.founding) : isServing(one) || one.awaitsBase))
   if (rival !== undefined) return { type: 'foreign', rival }
   if (!isImported) return undefined
   const isSecond = others.some(({ id, isHeldBack }) => isHeldBack && id < self.id)

@@ -11,18 +11,29 @@ import { type Identity, identityOf } from '../../store/node/identity.ts'
 import type { Assignment } from '../../store/node/start/start-plan.ts'
 import { VERSION } from '../../version.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
+import type { RestoreDecision } from '../archive/decide-start.ts'
+import type { EmbeddedArchive } from '../archive/embedded/embedded-archive.ts'
+import type { MemberArchiver } from '../archive/embedded/member-archiver.ts'
 import { placeholderUrlOf, splitAddress, urlOf } from './addresses.ts'
 import { type Hold, holdOf } from './admission.ts'
-import { type CreatePolicy, decide, isRemoved, type Step, viewOf } from './decide.ts'
+import { type CreatePolicy, decide, endsRestore, isRemoved, type Step, viewOf } from './decide.ts'
 import type { InstanceDirectory } from './directory.ts'
-import { decideLeaving, type LeaveReason } from './leaving.ts'
+import {
+  ARCHIVE_INCOMPLETE,
+  decideEnding,
+  decideLeaving,
+  endsCluster,
+  type LeaveReason,
+} from './leaving.ts'
 import { Opening } from './opening.ts'
 import { holdProblems, MANUAL, ProblemLog, problemsOf } from './problems.ts'
 import {
+  type ArchiveWait,
   type Contact,
   type Founding,
   hasLeader,
   inCluster,
+  isServing,
   type Phase,
   type Report,
   reportsOf,
@@ -41,6 +52,9 @@ export interface AgentOptions extends LocatorOptions {
   readonly directory: InstanceDirectory
   readonly facts: Pick<Report, 'program' | 'voterCount' | 'keepsDisk' | 'node' | 'zone'>
   readonly create: CreatePolicy
+  readonly archive?: EmbeddedArchive | undefined
+  /** This needs `archive`, and is false if the process or its volume remembers a cluster. */
+  readonly mayRestore?: boolean
   readonly hasLongGrace?: boolean
   /** The program reaches its own member at this address, whatever discovery lists. */
   readonly localAddress: string
@@ -82,6 +96,11 @@ export class Agent {
   #unusedName: string
   #identity: Identity | undefined
   #holder: SeatHolder | undefined
+  #archiver: MemberArchiver | undefined
+  #archiveWait: ArchiveWait | undefined
+  #restoring: AbortController | undefined
+  #endsCluster = false
+  #stageSinceMs = 0
   #peerUrls = new Map<MemberId, string>()
   /** True from the member's failure or a failed step until the directory has been read again. */
   #mustReload = false
@@ -151,6 +170,12 @@ export class Agent {
     return this.#exited.promise
   }
 
+  /** Lets a restore go ahead that waits for a person's word. */
+  confirmRestore(): void {
+    if (this.#archiveWait?.reason === 'unconfirmed') return this.#options.archive!.confirm()
+    throw new RaftbaseError('NOT_READY', 'this instance waits for no order: run the command again')
+  }
+
   /** Makes this instance's member a new cluster, on a person's order. Resolves with its ID. */
   async recover(cluster: string): Promise<string> {
     const { directory } = this.#options
@@ -183,10 +208,10 @@ export class Agent {
   }
 
   #tick(): void {
-    const { clock, create } = this.#options
+    const { clock, create, mayRestore = false } = this.#options
     const nowMs = clock.monotonicMs()
-    const facts = { ...this.#survey.surroundings, create }
-    const draft = this.#observe(facts.contacts)
+    const facts = { ...this.#survey.surroundings, create, mayRestore }
+    const draft = this.#withArchiving(this.#observe(facts.contacts), facts)
     const hold = this.#holdOf(draft, facts)
     this.#hold = hold
     const view = viewOf({ ...facts, self: draft })
@@ -196,7 +221,9 @@ export class Agent {
     this.#survey.poll({ self, isUrgent })
     this.#considerLeaving(self, facts)
     if (self.member?.service === 'drained') this.#draining?.resolve()
+    if (this.#restoring && endsRestore(self, facts)) this.#restoring.abort()
     if (this.#isBusy) return
+    this.#archiveWait = undefined
     const isNameKept = this.#options.directory.keptName !== undefined
     const own = { self, leaving: this.#leaving, isNameKept, isBootstrapping: this.#isBootstrapping }
     const step = decide({ ...facts, ...own, viewMs: nowMs - this.#viewSinceMs })
@@ -204,7 +231,58 @@ export class Agent {
       const isDue = this.#holder !== undefined || !this.#failures.isWaiting(nowMs)
       if (self.phase === 'closed') void this.#run(() => this.#exit())
       else if (isDue) void this.#run(() => this.#reload())
-    } else if (step.type !== 'wait') void this.#run(() => this.#take(step))
+    } else if (step.type === 'propose' && mayRestore) this.#consultArchive(step)
+    else if (step.type !== 'wait') void this.#run(() => this.#take(step))
+    else if (self.awaitsBase && self.member && (this.#archiver?.hasBase ?? true)) {
+      void this.#run(() => this.#options.directory.markBaseStored())
+    }
+  }
+
+  #consultArchive(proposal: Extract<Step, { type: 'propose' }>): void {
+    const { archive, create } = this.#options
+    const decision = archive!.poll({ mayCreate: create !== 'never' })
+    this.#archiveWait = archive!.wait
+    if (decision?.type === 'create') void this.#run(() => this.#take(proposal))
+    if (decision?.type === 'restore') void this.#run(() => this.#restore(decision))
+  }
+
+  /** The result is a cluster of one member, which admission.ts checks and the others then join. */
+  async #restore(decision: RestoreDecision): Promise<void> {
+    const { archive, directory, newId } = this.#options
+    const { name, program } = this.#report
+    const message = `openCluster() waits while ${program} restores the cluster ${decision.clusterId} from the archive`
+    this.#archiveWait = { reason: 'restoring', message }
+    this.#restoring = new AbortController()
+    this.#wake()
+    const members = [{ name, peerUrls: [placeholderUrlOf(name)] }]
+    const target = { directory: directory.path, name, token: newId(), members }
+    try {
+      await archive!.restore(decision, { ...target, signal: this.#restoring.signal })
+    } finally {
+      this.#restoring = undefined
+    }
+    await this.#reload()
+  }
+
+  #withArchiving(self: Report, { contacts }: Surroundings): Report {
+    // No new instance may follow this one while its member stops.
+    const hasEnded = self.phase === 'closed' && self.archiving?.stage === 'ended'
+    if (this.#archiver === undefined) return hasEnded ? self : { ...self, archiving: undefined }
+    const ours = inCluster(reportsOf(contacts, self), self.cluster)
+    const isOver = hasEnded && ours.every(({ phase }) => phase === 'closed')
+    const archiving = this.#archiver.update({
+      others: ours.filter(({ id }) => id !== self.id),
+      isEnding: isOver || ours.some((one) => one.endsCluster),
+      awaitsBase: self.awaitsBase === true,
+    })
+    const { stage } = archiving
+    if (stage !== self.archiving?.stage) this.#stageSinceMs = this.#options.clock.monotonicMs()
+    const waits = isServing(self) && (stage === 'awaitingBase' || stage === 'starting')
+    return {
+      ...self,
+      archiving,
+      member: waits ? { ...self.member!, service: 'waiting' } : self.member,
+    }
   }
 
   #holdOf(self: Report, surroundings: Surroundings): Hold | undefined {
@@ -233,7 +311,8 @@ export class Agent {
       isNew: this.#isNew,
       isEstablished: this.#startedBy !== 'join',
     }
-    this.#problems.update([...problems, ...this.#opening.update(arrival, clock.monotonicMs())])
+    const waits = this.#opening.update(arrival, clock.monotonicMs())
+    this.#problems.update([...problems, ...waits, ...(this.#archiver?.problems ?? [])])
     if (this.#opening.state !== self.opening) this.#wake()
     const route = { ...found, isOpen: found.isServed && this.#opening.state !== 'waiting' }
     onRoute(route)
@@ -241,12 +320,16 @@ export class Agent {
   }
 
   #considerLeaving(self: Report, { contacts }: Surroundings): void {
-    if (this.#closedAtMs === undefined) return
+    if (this.#closedAtMs === undefined || this.#leaving === 'archived') return
     const { clock, hasLongGrace, log } = this.#options
     const nowMs = clock.monotonicMs()
     const hasStandby = nowMs - this.#standbyAtMs < 2 * STANDBY_PERIOD_MS
     const stop = { cause: this.#cause, closedMs: nowMs - this.#closedAtMs, hasLongGrace }
-    const reason = decideLeaving({ ...stop, self, contacts, hasStandby }, this.clusterReports)
+    const departure = { ...stop, self, contacts, hasStandby }
+    let reason = decideLeaving(departure, this.clusterReports)
+    this.#endsCluster = endsCluster(reason, departure, this.clusterReports)
+    if (this.#endsCluster) reason = decideEnding(reason, departure, nowMs - this.#stageSinceMs)
+    if (reason === 'unarchived') this.#problems.report('archiveIncomplete', ARCHIVE_INCOMPLETE)
     if (reason !== this.#leaving) log.info({ reason, cause: stop.cause }, 'instance is leaving')
     this.#leaving = reason
   }
@@ -271,6 +354,9 @@ export class Agent {
       predecessors: directory.record?.predecessors ?? [],
       founding: directory.record?.consent?.founding,
       memberId: this.#identity?.memberId,
+      awaitsBase: directory.awaitsBase,
+      endsCluster: this.#endsCluster,
+      archiveWait: this.#archiveWait,
     } as const
   }
 
@@ -287,7 +373,7 @@ export class Agent {
       !report.isListed && listed.has(report.id) ? { ...report, isListed: true } : report,
     )
     const member = this.#holder?.update(ours, { contacts, isLeaving: this.#draining !== undefined })
-    if (member?.role === 'leader' && !self.keepsDisk) this.#warnOfDisk()
+    if (member?.role === 'leader' && !self.keepsDisk && !this.#archiver) this.#warnOfDisk()
     return { ...self, member, referrals: seated.map(({ address }) => address).filter(isRemote) }
   }
 
@@ -307,7 +393,8 @@ export class Agent {
     if (report.view !== this.#report.view) this.#viewSinceMs = this.#options.clock.monotonicMs()
     // The position changes with every write, which is no news.
     const member = report.member && { ...report.member, position: undefined }
-    const summary = JSON.stringify({ ...report, version: 0, member })
+    const archiving = report.archiving && { ...report.archiving, storedIndex: undefined }
+    const summary = JSON.stringify({ ...report, version: 0, member, archiving })
     this.#report = summary === this.#summary ? report : { ...report, version: report.version + 1 }
     this.#summary = summary
     return this.#report
@@ -388,6 +475,8 @@ export class Agent {
     const started = await this.#options.startMember(assignment, own?.address)
     started.member.relocatePeers()
     this.#holder = new SeatHolder(started, { ...this.#options, onChange: this.#wake })
+    const predecessors = directory.record!.predecessors.map((one) => one.split('-')[0]!)
+    this.#archiver = this.#options.archive?.attach(started.member, predecessors)
     void started.failed.then((error) => this.#holder?.started === started && this.#fail(error))
   }
 
@@ -399,6 +488,8 @@ export class Agent {
     await this.#draining.promise
     this.#draining = undefined
     this.#holder = undefined
+    this.#archiver?.stop()
+    this.#archiver = undefined
     await started.stop()
   }
 
@@ -459,7 +550,7 @@ export class Agent {
   }
 
   #warnOfDisk(): void {
-    const message = `${this.#options.directory.path} will not outlast this container, so the data is lost if all instances are replaced at once: mount a volume there, or set RAFTBASE_DATA_DIR to one (${MANUAL})`
+    const message = `${this.#options.directory.path} will not outlast this container, so the data is lost if all instances are replaced at once: set RAFTBASE_ARCHIVE, mount a volume there, or set RAFTBASE_DATA_DIR to one (${MANUAL})`
     this.#problems.report('temporaryDisk', message)
   }
 

@@ -27,6 +27,8 @@ export type CreatePolicy = 'majority' | 'alone' | 'never'
 export interface Observation extends Surroundings {
   readonly self: Report
   readonly create: CreatePolicy
+  /** True if the instance consults an archive instead of creating a cluster, even under `never`. */
+  readonly mayRestore?: boolean
   /** The time for which `self.view` has not changed. */
   readonly viewMs: number
   /** True if the step `keepName` has been taken. */
@@ -99,7 +101,12 @@ export function clusterToFollow(
   cluster: string | undefined,
   self?: Report,
 ): Report | undefined {
-  const all = reportsOf(contacts, self).filter(({ isHeldBack }) => !isHeldBack)
+  const known = reportsOf(contacts, self).filter(({ isHeldBack }) => !isHeldBack)
+  // The archive can replace these clusters, but not for an instance that has recorded one of them.
+  const passing = known.filter((one) => one.awaitsBase || one.archiving?.stage === 'ended')
+  const all = known.filter(
+    (one) => one.cluster === cluster || inCluster(passing, one.cluster).length === 0,
+  )
   const isCurrent = (report: Report): boolean =>
     !all.some(({ predecessors }) => predecessors.includes(report.cluster!))
   const live = all.filter((one) => (one.memberId ?? one.founding) !== undefined && isCurrent(one))
@@ -135,11 +142,25 @@ function completeList(observed: Omit<Observation, 'viewMs'>): readonly Report[] 
 
 /** Names the instances with which this one would create a cluster, if it may create one. */
 export function viewOf(observed: Omit<Observation, 'viewMs'>): string | undefined {
-  const { self, contacts, create } = observed
-  if (create === 'never' || self.phase !== 'running') return undefined
+  const { self, contacts, create, mayRestore } = observed
+  if (reportsOf(contacts, self).some(isRestoring)) return undefined
+  if ((create === 'never' && !mayRestore) || self.phase !== 'running') return undefined
   if (reportsOf(contacts, self).some(({ cluster }) => cluster !== undefined)) return undefined
   const ids = completeList(observed)?.map(({ id }) => id)
-  return ids?.toSorted().join()
+  // An instance without the archive, or without the ban, must not create a cluster for the others.
+  const terms = mayRestore ? [create === 'never' ? 'restore only' : 'restore'] : []
+  return ids && [...ids.toSorted(), ...terms].join()
+}
+
+function isRestoring({ archiveWait }: Report): boolean {
+  return archiveWait?.reason === 'restoring'
+}
+
+/** True if a restore must give way: a surviving disk wins until the restore is complete. */
+export function endsRestore(self: Report, { contacts }: Surroundings): boolean {
+  const isRival = (one: Report): boolean =>
+    one.cluster !== undefined || (isRestoring(one) && one.id < self.id)
+  return self.phase !== 'running' || reportsOf(contacts).some(isRival)
 }
 
 function decideCreation(observed: Observation): Step {

@@ -13,6 +13,7 @@ import { membersOf } from '../../store/node/start/start-plan.ts'
 import type { Survivor } from '../../store/node/start/survivor.ts'
 import { type FileSystem, lockDirectory } from '../../store/wal/file-system.ts'
 import {
+  abandonRestore,
   COPY_FILE,
   DIRECTORY_IDS_FILE,
   DISCOVERY_FOLDER,
@@ -31,6 +32,7 @@ import {
 import { namesIn } from '../../store/wal/snapshot-file.ts'
 import type { Warn } from './problems.ts'
 import type { Founding } from './report.ts'
+import { readRestoreNote, removeRestoreNote, type RestoreNote } from './restore-note.ts'
 
 const MEMBER_FOLDERS = ['wal', 'snap']
 /** A user's backup or `lost+found` in those folders does not match this. */
@@ -70,6 +72,7 @@ interface DirectoryOptions {
 
 export class InstanceDirectory {
   readonly #options: DirectoryOptions
+  #note: RestoreNote | undefined
   #hasFoundLeftovers = false
   /** Invariant: the record is durable, and exists whenever `identity` does. */
   record: ClusterRecord | undefined
@@ -86,12 +89,23 @@ export class InstanceDirectory {
     return this.#options.path
   }
 
+  /** True if the data was restored automatically, and the archive has no base of it yet. */
+  get awaitsBase(): boolean {
+    return this.#note !== undefined
+  }
+
+  async markBaseStored(): Promise<void> {
+    await removeRestoreNote(this.#options.fs, this.path)
+    this.#note = undefined
+  }
+
   /** Rejects with DATA_DIR_LOCKED, DATA_DIR_UNUSABLE, METADATA_CORRUPT or the disk's error. */
   async load(): Promise<void> {
     const { fs, path, survivor } = this.#options
     const lock = await lockDirectory(fs, path)
     try {
       await survivor.finish(path)
+      this.#note = await this.#settleRestore()
       this.record = await readChecked<ClusterRecord>(fs, join(path, DISCOVERY_FOLDER), RECORD_FILE)
       this.identity = await this.#reconcile(
         (await readMetadata(fs, path)) ?? (await readMetadata(fs, path, RESTORED_FILE)),
@@ -143,6 +157,21 @@ export class InstanceDirectory {
     }
   }
 
+  /** Returns the note of a complete automatic restore. An unfinished one is deleted. */
+  async #settleRestore(): Promise<RestoreNote | undefined> {
+    const { fs, path } = this.#options
+    const note = await readRestoreNote(fs, path)
+    if (note === undefined) return undefined
+    const names = await fs.readDirectory(path)
+    if (names.includes(METADATA_FILE) || names.includes(RESTORED_FILE)) return note
+    if (names.includes(RESTORING_FILE)) {
+      await this.#clear(undefined)
+      await abandonRestore(fs, path)
+    }
+    await removeRestoreNote(fs, path)
+    return undefined
+  }
+
   /** Makes the record and the member's files agree. Returns the identity if its data stays. */
   async #reconcile(identity: Identity | undefined): Promise<Identity | undefined> {
     const { fs, path } = this.#options
@@ -174,7 +203,7 @@ export class InstanceDirectory {
     const [first, ...others] = membersOf(initialCluster)
     const isCommon = others.length === 0 && first?.peerUrls.some((url) => isLoopback(hostOf(url)))
     const cluster = isCommon ? `${clusterId}-${this.#options.newId()}` : clusterId
-    return { cluster, predecessors: [], isImported: true }
+    return { cluster, predecessors: this.#note?.predecessors ?? [], isImported: true }
   }
 
   /** A member that crashes in its first start leaves a log without an identity. So does damage. */

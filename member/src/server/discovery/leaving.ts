@@ -7,6 +7,7 @@ import {
   hasLeader,
   hasMajority,
   type Report,
+  runningVoters,
   type StopCause,
   stayingVoters,
   votersOf,
@@ -23,6 +24,14 @@ export const WAIT_MS_MAX = 7000
 export const HANDOVER_MS_MAX = 25_000
 /** A platform that has sent a signal kills the process long before this. */
 const LAST_COPY_MS_MAX = 3_600_000
+/** The archive may use nearly all of the usual grace, and gets the minimum even after a long wait. */
+export const ARCHIVING_MS_MAX = 8000
+const ARCHIVING_MS_MIN = 2500
+/** The others learn of the end within this time, and an instance that has just followed shows up. */
+const ENDED_MS = 500
+
+export const ARCHIVE_INCOMPLETE =
+  'this instance stops before the archive is complete, so a start without the data directories may lack the last writes: keep them, and check the storage of RAFTBASE_ARCHIVE'
 
 export interface Departure {
   readonly self: Report
@@ -42,6 +51,9 @@ const MAY_EXIT = {
   noMajority: true,
   notNeeded: true,
   noSuccessor: true,
+  archived: true,
+  unarchived: true,
+  archiving: false,
   announcing: false,
   lastCopy: false,
   awaitingRemoval: false,
@@ -87,6 +99,38 @@ export function decideLeaving(departure: Departure, ours: readonly Report[]): Le
   // A new voter that could not serve without this one is about to get the cluster for itself.
   const hasNewVoter = stayingVoters(ours).some(({ opening }) => opening === 'waiting')
   return hasNewVoter && !self.keepsDisk ? 'handingOver' : withoutSuccessor(departure, ours)
+}
+
+/** True if the cluster ends when this member leaves for `reason`, or would if it were not a last copy. */
+export function endsCluster(
+  reason: LeaveReason,
+  departure: Departure,
+  ours: readonly Report[],
+): boolean {
+  const { self, hasStandby } = departure
+  const voters = votersOf(ours)
+  if (self.archiving === undefined || hasStandby || !voters.includes(self.memberId!)) return false
+  const remaining = runningVoters(ours).filter(({ phase }) => phase !== 'closed')
+  if (remaining.length >= quorumOf(voters.length)) return false
+  const staysForData = reason === 'lastCopy' || (reason === 'awaitingSuccessor' && !self.keepsDisk)
+  return staysForData ? ours.every(({ phase }) => phase === 'closed') : mayExit(reason)
+}
+
+/** Replaces the reason of a member that `endsCluster`. `stageMs` is the time in its archive stage. */
+export function decideEnding(
+  reason: LeaveReason,
+  departure: Departure,
+  stageMs: number,
+): LeaveReason {
+  const { self, cause, closedMs } = departure
+  const { stage } = self.archiving!
+  // Such a cluster has acknowledged nothing yet.
+  if (stage === 'awaitingBase') return 'archived'
+  if (stage === 'ended') return stageMs < ENDED_MS ? 'archiving' : 'archived'
+  if (!mayExit(reason)) return reason
+  const hasGrace = cause !== 'exit' && closedMs < ARCHIVING_MS_MAX
+  const hasTime = hasGrace || !self.endsCluster || stageMs < ARCHIVING_MS_MIN
+  return hasTime && reason !== 'noMajority' ? 'archiving' : 'unarchived'
 }
 
 /** The cluster stops with this member. */

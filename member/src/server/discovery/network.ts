@@ -21,6 +21,7 @@ import type { DiscoveryNetwork, Greeting } from './survey.ts'
 
 const REPORT_PATH = '/discovery/report'
 const RECOVER_PATH = '/discovery/recover'
+const RESTORE_PATH = '/discovery/restore'
 const ASK_MS = 2000
 const REQUEST_MS = 5000
 const IDLE_MS = 30_000
@@ -114,6 +115,11 @@ export class HttpsDiscovery implements DiscoveryNetwork {
     return (await this.#post<{ cluster: string }>(address, RECOVER_PATH, call)).cluster
   }
 
+  /** Tells an instance that the silent cluster in its archive is gone. */
+  async confirmRestore(address: string): Promise<void> {
+    await this.#post(address, RESTORE_PATH, { body: undefined, timeoutMs: REQUEST_MS })
+  }
+
   close(): void {
     this.#isClosed = true
     this.#pool.destroy()
@@ -144,7 +150,7 @@ export class HttpsDiscovery implements DiscoveryNetwork {
   }
 }
 
-type Served = Pick<Agent, 'report' | 'greeted' | 'recover'>
+type Served = Pick<Agent, 'report' | 'greeted' | 'recover' | 'confirmRestore'>
 
 /** Rejects with the system's error. Until `agent` returns one, requests are refused. */
 export async function serveDiscovery(
@@ -185,6 +191,10 @@ async function handle(incoming: IncomingMessage, agent: Served | undefined): Pro
   if (incoming.url === RECOVER_PATH) {
     if (id === agent.report.id) return { cluster: await agent.recover(String(cluster)) }
     throw new RaftbaseError('NOT_READY', 'the instance has restarted: run the command again')
+  }
+  if (incoming.url === RESTORE_PATH) {
+    agent.confirmRestore()
+    return {}
   }
   if (incoming.url !== REPORT_PATH) throw new RaftbaseError('ROUTE_NOT_FOUND', 'unknown request')
   if (typeof id === 'string' && typeof host === 'string' && isIP(host) !== 0) {

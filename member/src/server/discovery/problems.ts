@@ -8,6 +8,7 @@ import { PORT_OFFSETS, splitAddress } from './addresses.ts'
 import type { Hold } from './admission.ts'
 import { type CreatePolicy, neededToCreate } from './decide.ts'
 import {
+  type ArchiveWait,
   type Contact,
   hasMajority,
   inCluster,
@@ -46,6 +47,7 @@ interface Situation extends Surroundings {
   /** A program without an agent has neither of these. */
   readonly self?: Report
   readonly create?: CreatePolicy
+  readonly mayRestore?: boolean
 }
 
 /** The first problem is the most likely cause of the others. */
@@ -53,6 +55,13 @@ export function problemsOf(situation: Situation): readonly Problem[] {
   const { contacts, self, cluster } = situation
   if (!situation.isSurveyed || (self?.phase ?? 'running') !== 'running') return []
   const all = reportsOf(contacts, self).filter((one) => one === self || !one.isHeldBack)
+  const wait = cluster === undefined ? all.find((one) => one.archiveWait)?.archiveWait : undefined
+  if (wait !== undefined) return [archiveWaitProblem(wait)]
+  const restored = all.find((one) => one.awaitsBase && (cluster ?? one.cluster) === one.cluster)
+  if (restored !== undefined) {
+    const message = `the restored cluster serves once ${restored.program} has uploaded its data to the archive: if this lasts, read the warnings there`
+    return [{ kind: 'awaitingBase', afterMs: OUTAGE_MS, message }]
+  }
   const listed = all.filter(({ id }) =>
     contacts.some((one) => one.isListed && one.report?.id === id),
   )
@@ -65,6 +74,10 @@ export function problemsOf(situation: Situation): readonly Problem[] {
     return [...split, ...clusterProblems(ours), ...network]
   }
   return network.length > 0 ? network : [creationProblem(situation, listed)]
+}
+
+export function archiveWaitProblem({ reason, message }: ArchiveWait): Problem {
+  return { kind: `archive/${reason}`, afterMs: reason === 'restoring' ? SOON_MS : 0, message }
 }
 
 /** Explains why an instance does not use the data in `path`. */
@@ -120,7 +133,7 @@ function creationProblem(situation: Situation, listed: readonly Report[]): Probl
     const message = `${programsOf(held)} found data, and has not started a cluster from it yet: read the warnings there`
     return { kind: 'heldBack', afterMs: OUTAGE_MS, message }
   }
-  if (create === 'never') {
+  if (create === 'never' && !situation.mayRestore) {
     const message = `no instance of ${name} has a cluster, and this one may not create it: start the instances that have the data. To begin with an empty store, unset RAFTBASE_CREATE and empty the data directory`
     return { kind: 'mayNotCreate', afterMs: SOON_MS, message }
   }
@@ -133,7 +146,7 @@ function creationProblem(situation: Situation, listed: readonly Report[]): Probl
     const message = `a new cluster needs ${needed} instances, and ${name} lists ${listed.length}: start more, or set RAFTBASE_CREATE=alone if one is enough`
     return { kind: 'tooFew', afterMs: SOON_MS, message }
   }
-  const message = `the instances of ${name} do not agree on creating a cluster: give all the same RAFTBASE_DISCOVER and RAFTBASE_CREATE, and read the warnings of the others`
+  const message = `the instances of ${name} do not agree on creating a cluster: give all the same RAFTBASE_DISCOVER, RAFTBASE_CREATE and RAFTBASE_ARCHIVE, and read the warnings of the others`
   return { kind: 'viewsDiffer', afterMs: OUTAGE_MS, message }
 }
 
@@ -196,7 +209,7 @@ function outageProblem(ours: readonly Report[]): Problem {
     const message = `the cluster has no majority, because only ${count} can be reached: start the others with their data. If they are gone for good, run "npx raftbase recover" in any instance`
     return { kind: 'noMajority', afterMs, message }
   }
-  const message = `no instance with the cluster's data can be reached: start the voters with their data. If it is gone for good, stop all instances, empty their data directories, and restore a snapshot or begin with an empty store (${MANUAL})`
+  const message = `no instance with the cluster's data can be reached: start the voters with their data. If it is gone for good, stop all instances, empty their data directories, and restore the archive or a snapshot, or begin with an empty store (${MANUAL})`
   return { kind: 'noData', afterMs, message }
 }
 

@@ -61,6 +61,33 @@ export interface Report extends Place {
   readonly member: MemberReport | undefined
   /** The addresses of instances with members, for a reader to which DNS lists only some. */
   readonly referrals: readonly string[]
+  /** This is set while the member of an instance with an archive runs. */
+  readonly archiving?: ArchivingReport | undefined
+  /** True from an automatic restore until its cluster has a base. No instance follows it yet. */
+  readonly awaitsBase?: boolean
+  /** True if this voter asks for the archive to be completed, because the majority ends with it. */
+  readonly endsCluster?: boolean
+  /** This is set on the instance that would create the cluster, while the archive delays that. */
+  readonly archiveWait?: ArchiveWait | undefined
+}
+
+export interface ArchiveWait {
+  /** This is `restoring`, or a reason of decide-start.ts. */
+  readonly reason: string
+  readonly message: string
+}
+
+/**
+ * A member accepts writes only while it is `open`. A `starting` one waits for an end mark to be
+ * withdrawn. A `sealed` one has answered its last write, and at `ended` the archive is complete.
+ */
+export type ArchiveStage = 'awaitingBase' | 'starting' | 'open' | 'sealing' | 'sealed' | 'ended'
+
+export interface ArchivingReport {
+  readonly stage: ArchiveStage
+  readonly isWriting: boolean
+  /** The archive is known to have the log up to this index. */
+  readonly storedIndex: number
 }
 
 export interface MemberReport {

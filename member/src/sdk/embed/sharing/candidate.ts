@@ -4,6 +4,7 @@
 import type { Worker } from 'node:worker_threads'
 import { startMemberThread, type ThreadOptions } from '../member-thread.ts'
 import type { ToMember } from '../port-messages.ts'
+import { finishArchiveBeforeExit } from './archive-exit.ts'
 import { pauseBeforeExit } from './exit-pause.ts'
 import type { HostNotice, HostRequest } from './host.ts'
 
@@ -20,6 +21,7 @@ export class Candidate {
   constructor(options: ThreadOptions, receive: (batch: readonly unknown[]) => void) {
     const thread = startMemberThread({ ...options, isShared: true })
     this.thread = thread
+    if (options.archive !== undefined) finishArchiveBeforeExit(thread)
     let error: unknown
     thread.on('error', (thrown) => (error = thrown))
     this.#exited = new Promise((resolve) => thread.once('exit', (code) => resolve({ code, error })))

@@ -66,6 +66,11 @@ export class LogFeed {
     this.#cacheTimer?.cancel()
   }
 
+  /** Holds the log after this index, as a request with `keepAfter` does. */
+  keepAfter(index: Index): void {
+    this.#hold.keepAfter(index)
+  }
+
   /** See `ServingMember.readLog`. */
   async read(request: LogRequest, call: CallOptions): Promise<LogPage> {
     const { parts, ...page } = await this.readEncoded(request, call)

@@ -94,6 +94,8 @@ export class Requests {
   readonly load: LoadSampler
   readonly storedShares: StoredShares
   readonly quotaCompactor: QuotaCompactor
+  /** While this is set, the writes of clients fail with it. */
+  writeRefusal: RaftbaseError | undefined
   readonly #options: RequestsOptions
   readonly #encoder = new RequestEncoder()
   readonly #copies: PendingCopies
@@ -111,6 +113,10 @@ export class Requests {
       ...options,
       compact: (revision) => this.propose({ type: 'compaction', revision }, own, compactionResult),
     })
+  }
+
+  get hasPendingWrites(): boolean {
+    return this.#options.proposals.count > 0
   }
 
   /**
@@ -297,6 +303,9 @@ export class Requests {
   #encode(request: RequestBody, caller: Principal | undefined): Uint8Array | RaftbaseError {
     const { proposals, origin, settings } = this.#options
     const stateMachine = this.#options.stateMachine()
+    if (this.writeRefusal !== undefined && caller !== OWN_WORK) {
+      if (request.type !== 'memberAttributes') return this.writeRefusal
+    }
     const { leaseRefusal } = this.#options.driver
     if (leaseRefusal !== undefined && request.type === 'leaseGrant') return leaseRefusal
     if (stateMachine.level < DEADLINE_LEVEL && levelOf(request) >= DEADLINE_LEVEL) {

@@ -38,6 +38,7 @@ import { initialMembershipOf } from '../start/recovery.ts'
  */
 const SPACE_FACTOR = 2
 const SNAPSHOT_DIRECTORY = 'snap'
+const MEMBER_FILES: readonly string[] = [METADATA_FILE, RESTORED_FILE, TOMBSTONE_FILE]
 /** A directory that has only these files still counts as blank. */
 const IGNORED_FILES: readonly string[] = [
   LOCK_FILE,
@@ -166,6 +167,8 @@ export interface RestoreOptions {
    * is unknown.
    */
   readonly freeBytes: () => Promise<number | undefined>
+  /** If true, only the files of a member keep the directory from being blank. */
+  readonly toleratesOtherFiles?: boolean
   /** Reads the snapshot where `file` is not on this disk. */
   readonly load?: () => Promise<LoadedSnapshot>
   /** Runs under the lock, as the last step before the directory counts as restored. */
@@ -187,7 +190,7 @@ export interface RestoredMember {
  */
 export async function restoreDirectory(options: RestoreOptions): Promise<RestoredMember> {
   const { fs, directory, load = () => loadSnapshot(fs, options.file) } = options
-  await refuseUsed(fs, directory)
+  await refuseUsed(options)
   const { stateMachine, description: source, importedBytes } = await load()
   await refuseWithoutSpace(options, importedBytes ?? source.bytes)
   const { machine, identity } = rebootstrap(options, stateMachine, source)
@@ -195,7 +198,7 @@ export async function restoreDirectory(options: RestoreOptions): Promise<Restore
   const lock = await fs.lock(directory)
   try {
     // Another process may have been faster.
-    await refuseUsed(fs, directory)
+    await refuseUsed(options)
     await write(options, identity, machine)
   } finally {
     await lock.release()
@@ -276,12 +279,17 @@ async function write(
 }
 
 /** Throws unless the directory is blank, missing, or left over from an unfinished restore. */
-async function refuseUsed(fs: FileSystem, directory: string): Promise<void> {
+async function refuseUsed({ fs, directory, toleratesOtherFiles }: RestoreOptions): Promise<void> {
   const names = await namesIn(fs, directory)
   const isUnfinished = names.includes(RESTORING_FILE)
   const snapshots = await namesIn(fs, join(directory, SNAPSHOT_DIRECTORY))
   const known = [...IGNORED_FILES, RESTORING_FILE, SNAPSHOT_DIRECTORY]
-  const foreign = names.filter((name) => !known.includes(name))
+  const foreign = toleratesOtherFiles
+    ? [
+        ...names.filter((name) => MEMBER_FILES.includes(name)),
+        ...(await namesIn(fs, join(directory, 'wal'))),
+      ]
+    : names.filter((name) => !known.includes(name))
   if (foreign.length === 0 && (isUnfinished || snapshots.length === 0)) return
   throw new RaftbaseError('DATA_DIR_UNUSABLE', 'data directory is not empty', {
     details: { directory, found: (foreign.length > 0 ? foreign : snapshots).slice(0, 5) },

@@ -146,7 +146,7 @@ function runSurvey(
   })
 }
 
-function readArchive(flags: CommandFlags): (context: Context) => Promise<ReplayOptions> {
+export function readArchive(flags: CommandFlags): (context: Context) => Promise<ReplayOptions> {
   // A missing argument has already been reported.
   const open = readArchiveFlags(flags, { field: 'LOCATION', text: flags.words[0] ?? '.' })
   const timeline = flags.read<string | undefined>('timeline', undefined, (text) =>

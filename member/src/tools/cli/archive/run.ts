@@ -120,7 +120,7 @@ function readArchiver(flags: CommandFlags): () => Promise<void> {
 function readLocation(flags: CommandFlags): ReturnType<typeof readArchiveFlags> {
   // A missing argument has already been reported.
   const [text = '.'] = flags.words
-  const subcommand = /^(run|status|verify|restore|delete)(\.+\/|$)/.exec(text)?.[1]
+  const subcommand = /^(run|status|verify|restore|rewind|delete)(\.+\/|$)/.exec(text)?.[1]
   if (subcommand !== undefined && !existsSync(text)) {
     const reason = `looks like a command: write "raftbase archive ${subcommand} LOCATION" with the flags behind it, or ./${text} for a directory`
     flags.refuse({ field: 'LOCATION', reason })

@@ -9,15 +9,17 @@ import {
   isExplicitPath,
   type Location,
   LOCATION_VARIABLE,
+  parseEndpoint,
   parseLocalPath,
   parseLocation,
+  parseRegion,
+  S3_ENDPOINT_VARIABLES,
   type StoreLocation,
 } from '../../../server/backup/location.ts'
 import type { StorageSettings } from '../../../server/backup/open-storage.ts'
 import { oneOf } from '../../../config/setting-values.ts'
 import type { CommandFlags } from '../command-flags.ts'
 
-const S3_ENDPOINT_VARIABLES = ['AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL']
 /** The placeholder for a location that was refused. */
 export const NOWHERE: StoreLocation = { kind: 'file', path: '' }
 
@@ -106,9 +108,7 @@ export function readStorageSettings(flags: CommandFlags, location: Location): St
     return location.kind === 's3' ? readVariable(flags, variables, parse) : undefined
   }
   const endpoint = read('s3-endpoint', parseEndpoint, S3_ENDPOINT_VARIABLES)
-  const region = read('s3-region', matching(/^[a-z0-9-]{1,63}$/i, 'is not a valid region'), [
-    'AWS_REGION',
-  ])
+  const region = read('s3-region', parseRegion, ['AWS_REGION'])
   const addressing = flags.read('s3-addressing', 'auto', oneOf(ADDRESSINGS))
   return {
     s3: {
@@ -157,18 +157,6 @@ function readVariable(
     flags.refuse({ field, reason: parsed.reason })
   }
   return undefined
-}
-
-/** The default scheme is https, because providers print their endpoints without one. */
-function parseEndpoint(text: string): Parsed<string> {
-  const url = URL.parse(text.includes('://') ? text : `https://${text}`)
-  if (url === null || !['http:', 'https:'].includes(url.protocol)) {
-    return { ok: false, reason: 'is not an http or https address' }
-  }
-  if (`${url.username}${url.password}${url.search}${url.hash}` !== '') {
-    return { ok: false, reason: 'has a user or a query: give only the address' }
-  }
-  return { ok: true, value: `${url.origin}${url.pathname.replace(/\/+$/, '')}` }
 }
 
 function matching(pattern: RegExp, reason: string): Parse {

@@ -7,6 +7,7 @@ import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import { reasonOf } from '../../../../../lib/net/connection-reason.ts'
 import { printOut } from '../../../../../lib/process/terminal.ts'
 import {
+  type Contact,
   hasLeader,
   hasMajority,
   inCluster,
@@ -18,13 +19,14 @@ import {
   votersOf,
 } from '../../../server/discovery/report.ts'
 import type { ClientTls } from '../../../client/rest-client/credentials.ts'
-import { CommandError, runClientCommand } from '../client/command.ts'
+import { CommandError, type Printed, runClientCommand } from '../client/command.ts'
 import type { Command } from '../command.ts'
 import { renderTable } from '../output/table.ts'
 import { type Instances, openNetwork } from './instances.ts'
 
 /** The survivor reads all of its data again. */
 const TIMEOUT_MS_DEFAULT = 300_000
+const UNCHANGED = 'Nothing was changed. To recover, run this command again with --yes.\n'
 
 /** Returns the exit code. */
 export function runRecover(command: Command, argv: readonly string[]): Promise<number> {
@@ -38,11 +40,14 @@ export function runRecover(command: Command, argv: readonly string[]): Promise<n
       return { isConfirmed: flags.isGiven('yes'), hasTimeout: flags.isGiven('timeout') }
     },
     run: async (client, { isConfirmed, hasTimeout }, { instances, ...access }) => {
+      const waiting = instances!.contacts.find(
+        (one) => one.report?.archiveWait?.reason === 'unconfirmed',
+      )
+      if (waiting !== undefined) return confirmRestore(waiting, { ...access, isConfirmed })
       const { newest, text, ...plan } = planRecovery(instances!)
       if (access.output === 'table') printOut(text)
       if (!isConfirmed) {
-        const next = 'Nothing was changed. To recover, run this command again with --yes.\n'
-        return { json: { recovered: false, ...plan }, text: next }
+        return { json: { recovered: false, ...plan }, text: UNCHANGED }
       }
       const cluster = await recover(newest, {
         address: plan.survivors[0]!.address,
@@ -54,6 +59,28 @@ export function runRecover(command: Command, argv: readonly string[]): Promise<n
       return { json: { recovered: true, ...plan, newCluster: cluster }, text: done }
     },
   })
+}
+
+/** No instance has data, and RAFTBASE_CREATE=never keeps them from restoring a silent archive. */
+async function confirmRestore(
+  { address, report }: Contact,
+  { tls, isConfirmed }: { readonly tls: ClientTls; readonly isConfirmed: boolean },
+): Promise<Printed> {
+  const { message: detail } = report!.archiveWait!
+  const json = { recovered: isConfirmed, fromArchive: true, detail }
+  const plan = `${report!.program} reports: ${detail}.
+
+A recovery creates a new cluster from the archive. Writes that did not reach it are lost.
+If the old cluster still runs behind a network fault, stop it first, or there will be two clusters.
+
+`
+  if (!isConfirmed) return { json, text: plan + UNCHANGED }
+  const network = openNetwork(tls)
+  await network.confirmRestore(address).finally(() => network.close())
+  return {
+    json,
+    text: `${plan}The restore begins. "raftbase status" shows when the cluster serves.\n`,
+  }
 }
 
 /** Throws unless a recovery is needed, and the position of every reachable survivor is known. */

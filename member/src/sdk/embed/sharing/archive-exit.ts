@@ -1,0 +1,41 @@
+// Lets a lone member complete its archive when the process ends without `close`. Signals keep the
+// effect that they had. A program without an archive gets none of these listeners.
+
+import type { Worker } from 'node:worker_threads'
+import { pause, systemTimers } from '../../../../../lib/clock.ts'
+import { ARCHIVE_INCOMPLETE, ARCHIVING_MS_MAX } from '../../../server/discovery/leaving.ts'
+import { warnAtExit } from '../../warnings.ts'
+import { beforeProcessEnd, sharedCell, untilSet } from '../process/process-end.ts'
+
+const POLL_MS = 20
+
+/** The thread sets the cell to 1 once the archive is complete. */
+export interface FinishRequest {
+  readonly finished: Int32Array
+}
+
+export function finishArchiveBeforeExit(thread: Worker): void {
+  let isOver: (() => boolean) | undefined
+  let hasReturned = false
+  const finished = sharedCell()
+  const isDone = (): boolean => {
+    if (hasReturned) return true
+    if (isOver === undefined) thread.postMessage({ finished } satisfies FinishRequest, [])
+    isOver ??= untilSet(finished, ARCHIVING_MS_MAX)
+    hasReturned = isOver()
+    if (hasReturned && Atomics.load(finished, 0) === 0) warnAtExit(ARCHIVE_INCOMPLETE)
+    return hasReturned
+  }
+  const removeHooks = beforeProcessEnd({
+    // A program that handles the signal may still write, until it closes or exits.
+    signalled: () => undefined,
+    stop: async () => {
+      while (!isDone()) await pause(systemTimers, POLL_MS)
+    },
+    exiting: () => isDone,
+  })
+  thread.once('exit', () => {
+    hasReturned = true
+    removeHooks()
+  })
+}

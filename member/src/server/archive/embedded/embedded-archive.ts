@@ -1,0 +1,165 @@
+// The archive of a program. For an instance that would otherwise create an empty cluster, it follows
+// decide-start.ts and restores. Storage, disk and time arrive through the options, so that the
+// simulator runs this code unchanged.
+
+import { showTime } from '../../../../../lib/point-in-time.ts'
+import type { Member } from '../../../store/node/member.ts'
+import { restoreDirectory, type RestoreOptions } from '../../../store/node/snapshots/restore.ts'
+import { BackupFailure } from '../../backup/failure.ts'
+import type { Warn } from '../../discovery/problems.ts'
+import { writeRestoreNote } from '../../discovery/restore-note.ts'
+import {
+  decideStart,
+  type RestoreDecision,
+  type StartDecision,
+  type WaitDecision,
+} from '../decide-start.ts'
+import { loadAsBackup } from '../restore.ts'
+import { LOOK_MS, StartWatch } from '../start-watch.ts'
+import { writeMark } from '../timeline-writer.ts'
+import { type EmbeddedOptions, MemberArchiver } from './member-archiver.ts'
+import { inVariables } from './settings.ts'
+
+/** An older decision, such as one from before a pause, is not acted on. */
+const FRESH_MS = 1000
+/** Each attempt to restore may download the whole store. */
+const RETRY_MS_MAX = 60_000
+const NO_PROGRESS = { begin: () => undefined, add: () => undefined }
+
+interface Options extends EmbeddedOptions, Pick<RestoreOptions, 'fs'> {
+  readonly warn: Warn
+  readonly freeBytes: (directory: string) => Promise<number | undefined>
+}
+
+interface Target extends Pick<RestoreOptions, 'directory' | 'name' | 'token' | 'members'> {
+  /** It aborts if the instance stops, or if a cluster appears. */
+  readonly signal: AbortSignal
+}
+
+export class EmbeddedArchive {
+  /** The reason why the last look or restore has led to nothing. */
+  wait: WaitDecision | undefined
+  readonly #options: Options
+  readonly #watch: StartWatch
+  #found: { readonly decision: StartDecision; readonly atMs: number } | undefined
+  /** This is Infinity while a listing is in flight. */
+  #lookAtMs = 0
+  #retryMs = LOOK_MS
+  #isConfirmed = false
+
+  constructor(options: Options) {
+    this.#options = options
+    this.#watch = new StartWatch(options)
+  }
+
+  /** `predecessors` are the IDs of the clusters from which the member's was recovered. */
+  attach(member: Member, predecessors: readonly string[]): MemberArchiver {
+    return new MemberArchiver(member, { ...this.#options, predecessors })
+  }
+
+  /** Records a person's word that the silent cluster is gone. */
+  confirm(): void {
+    this.#isConfirmed = true
+  }
+
+  /** Returns each decision once, and otherwise looks at the archive in the background. */
+  poll({ mayCreate }: { readonly mayCreate: boolean }): StartDecision | undefined {
+    const nowMs = this.#options.clock.monotonicMs()
+    const found = this.#found
+    this.#found = undefined
+    if (found !== undefined && nowMs - found.atMs <= FRESH_MS) return found.decision
+    if (nowMs >= this.#lookAtMs) void this.#look(mayCreate)
+    return undefined
+  }
+
+  /**
+   * Makes the directory that of a new cluster's only member. If it resolves with false, or rejects
+   * with the disk's error, the directory may hold an unfinished restore.
+   */
+  async restore(decision: RestoreDecision, target: Target): Promise<boolean> {
+    const { fs, clock, warn, store, freeBytes } = this.#options
+    const { directory, signal } = target
+    try {
+      const { snapshot } = await this.#load(decision, signal)
+      const lastWrite = `its last write is from ${showTime(snapshot.stateMachine.timeMs)}`
+      // After a loss, the old cluster's clients and disks know more than the new one, and must not follow it.
+      const predecessors = decision.isComplete ? [decision.clusterId] : []
+      await writeRestoreNote(fs, directory, { predecessors })
+      const { identity } = await restoreDirectory({
+        ...target,
+        fs,
+        file: '',
+        raiseRevisionBy: { nowMs: clock.wallMs() },
+        compacts: !decision.isComplete,
+        toleratesOtherFiles: true,
+        freeBytes: () => freeBytes(directory),
+        load: () => Promise.resolve(snapshot),
+        beforeComplete: (clusterId) => this.#claim(decision, clusterId, signal),
+      })
+      const restored = `restored the cluster ${decision.clusterId} from ${store.location} as ${identity.clusterId}, because no instance had its data`
+      const loss = `It did not stop in order, so writes after ${showTime(decision.end.timeMs)} may be lost`
+      if (decision.isComplete)
+        warn('restored', `${restored}. It stopped in order, and ${lastWrite}`)
+      else warn('restoredWithLoss', `${restored}. ${loss}; ${lastWrite}`)
+      return true
+    } catch (error) {
+      if (error === signal.reason) return false
+      this.#lookAtMs = clock.monotonicMs() + this.#retryMs
+      this.#retryMs = Math.min(RETRY_MS_MAX, 2 * this.#retryMs)
+      if (!(error instanceof BackupFailure)) throw error
+      this.#note(decideStart({ listing: error, nowMs: 0, unchangedMs: 0, mayCreate: false }))
+      return false
+    }
+  }
+
+  /** Never rejects. */
+  async #look(mayCreate: boolean): Promise<void> {
+    const { clock, log } = this.#options
+    this.#lookAtMs = Infinity
+    try {
+      const decision = await this.#watch.look({ mayCreate, isConfirmed: this.#isConfirmed })
+      this.#found = { decision, atMs: clock.monotonicMs() }
+      this.#note(decision)
+    } catch (err) {
+      log.error({ err }, 'the archive was not examined')
+    }
+    this.#lookAtMs = clock.monotonicMs() + LOOK_MS
+  }
+
+  #note(decision: StartDecision): void {
+    this.wait = undefined
+    if (decision.type !== 'wait') return
+    if (decision.reason === 'inUse') this.#isConfirmed = false
+    const message = `no instance has data, and openCluster() waits for ${this.#options.store.location}, because ${inVariables(decision.message)}`
+    this.wait = { ...decision, message }
+  }
+
+  /** Loading writes nothing, so an abort need not wait for the storage. */
+  async #load({ timeline, end }: RestoreDecision, signal: AbortSignal) {
+    const aborted = Promise.withResolvers<never>()
+    const abort = (): void => aborted.reject(signal.reason)
+    const warn = (text: string): void => this.#options.warn(text, text)
+    const point = { kind: 'index', index: end.index } as const
+    const options = { ...this.#options, timeline, point, signal, warn, progress: NO_PROGRESS }
+    signal.addEventListener('abort', abort)
+    try {
+      return await Promise.race([loadAsBackup(options), aborted.promise])
+    } finally {
+      signal.removeEventListener('abort', abort)
+    }
+  }
+
+  /** Of two restores that each write a mark and then list, at least one sees the other. */
+  async #claim(
+    { timeline, end }: RestoreDecision,
+    clusterId: string,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await this.#watch.mustBeUnchanged(clusterId)
+    signal.throwIfAborted()
+    const timeMs = Math.floor(this.#options.clock.wallMs())
+    await writeMark(this.#options, timeline, { ...end, timeMs, kind: 'child', clusterId })
+    await this.#watch.mustBeUnchanged(clusterId)
+    signal.throwIfAborted()
+  }
+}

@@ -1,0 +1,170 @@
+// Runs beside each member of a program that has an archive, and archives while that member leads.
+// It refuses the member's writes whenever the archive may claim to be complete without them: from
+// before an end mark is written until it is withdrawn, and until a restored cluster has a base.
+
+import { RaftbaseError } from '../../../../../lib/errors.ts'
+import type { Member } from '../../../store/node/member.ts'
+import type { Problem } from '../../discovery/problems.ts'
+import {
+  type ArchiveStage,
+  type ArchivingReport,
+  isServing,
+  type Report,
+} from '../../discovery/report.ts'
+import { Archiver, type ArchiverOptions } from '../archiver.ts'
+import { LocalSource } from './local-source.ts'
+import { inVariables } from './settings.ts'
+
+/** A cluster that has its own data serves after this time, even if it cannot reach the archive. */
+const START_MS_MAX = 5000
+/** A new leader lets the previous one finish its upload for this long. */
+const TURN_MS_MAX = 3000
+const RESTART_MS = 5000
+const CHECK_MS = 1000
+const LAG_SECONDS_MAX = 10
+/** A failure that passes sooner needs no person. */
+const FAILURE_MS = 3000
+const NO_ARCHIVER: Problem = {
+  kind: 'noArchiver',
+  afterMs: 60_000,
+  message: `the cluster's leader does not archive: give every instance RAFTBASE_ARCHIVE and RAFTBASE_DISCOVER, or run "raftbase archive"`,
+}
+
+export type EmbeddedOptions = Omit<ArchiverOptions, 'source' | 'failsFast'>
+
+export interface ArchivingFacts {
+  /** The reports of the cluster's other instances. */
+  readonly others: readonly Report[]
+  /** True while the cluster is about to lose its majority in an orderly stop. */
+  readonly isEnding: boolean
+  readonly awaitsBase: boolean
+}
+
+export class MemberArchiver {
+  problems: readonly Problem[] = []
+  readonly #member: Member
+  readonly #options: EmbeddedOptions
+  readonly #refusal = new RaftbaseError('NOT_READY', 'writes wait for the archive: try again')
+  #stage: ArchiveStage = 'starting'
+  #archiver: Archiver | undefined
+  /** This stays true after `#archiver` is dropped, until its last upload has ended. */
+  #isWriting = false
+  #waitingSinceMs: number | undefined
+  #leadingSinceMs: number | undefined
+  #restartAtMs = 0
+  #checkAtMs = 0
+  #storedIndex = 0
+
+  constructor(member: Member, options: EmbeddedOptions) {
+    this.#member = member
+    this.#options = options
+    member.requests.writeRefusal = this.#refusal
+  }
+
+  get hasBase(): boolean {
+    return this.#archiver?.isEstablished === true
+  }
+
+  /** The owner calls this about ten times a second. */
+  update(facts: ArchivingFacts): ArchivingReport {
+    const member = this.#member
+    const nowMs = this.#options.clock.monotonicMs()
+    const before = this.#stage
+    const stage = facts.awaitsBase ? 'awaitingBase' : this.#nextStage(facts, nowMs)
+    this.#stage = stage
+    member.requests.writeRefusal = stage === 'open' ? undefined : this.#refusal
+    const hasLeader = member.leader !== undefined
+    this.#waitingSinceMs =
+      stage === 'starting' && hasLeader ? (this.#waitingSinceMs ?? nowMs) : undefined
+    const isLeader = member.leader === member.memberId
+    this.#leadingSinceMs = isLeader ? (this.#leadingSinceMs ?? nowMs) : undefined
+    // Only the first file of a new archiver is certain to come after an end mark.
+    if (!isLeader || stage === 'ended' || (before === 'sealed' && stage !== before)) this.stop()
+    else if (this.#isTurn(facts, nowMs)) void this.#archive()
+    if (stage === 'sealed' && this.#areAllSealed(facts)) this.#archiver?.finish()
+    if (nowMs >= this.#checkAtMs) this.#check(facts, nowMs)
+    return { stage, isWriting: this.#isWriting, storedIndex: this.#storedIndex }
+  }
+
+  /** The archiver makes one last attempt to store the rest of the log. */
+  stop(): void {
+    this.#archiver?.stop()
+    this.#archiver = undefined
+  }
+
+  #nextStage({ others, isEnding }: ArchivingFacts, nowMs: number): ArchiveStage {
+    const stage = this.#stage
+    if (isEnding) {
+      if (stage === 'ended') return stage
+      if (stage !== 'sealed') return this.#member.requests.hasPendingWrites ? 'sealing' : 'sealed'
+      const hasEnded = others.some(({ archiving }) => archiving?.stage === 'ended')
+      return hasEnded || this.#archiver?.hasEnded ? 'ended' : stage
+    }
+    if (stage === 'open') return stage
+    if (stage !== 'starting') return 'starting'
+    const isOpen = others.some(
+      (one) => isServing(one) && (one.archiving?.stage ?? 'open') === 'open',
+    )
+    const isOverdue = nowMs - (this.#waitingSinceMs ?? nowMs) >= START_MS_MAX
+    return isOpen || this.hasBase || isOverdue ? 'open' : stage
+  }
+
+  #isTurn({ others }: ArchivingFacts, nowMs: number): boolean {
+    if (this.#isWriting || nowMs < this.#restartAtMs) return false
+    const isTaken = others.some(({ archiving }) => archiving?.isWriting)
+    return !isTaken || nowMs - this.#leadingSinceMs! >= TURN_MS_MAX
+  }
+
+  /** A member that discovery cannot reach may still acknowledge writes through this leader. */
+  #areAllSealed({ others }: ArchivingFacts): boolean {
+    const sealed = others.flatMap((one) => (one.archiving?.stage === 'sealed' ? one.memberId : []))
+    const { peers, memberId } = this.#member.status()
+    return peers.every(({ id, connected }) => id === memberId || !connected || sealed.includes(id))
+  }
+
+  /** Never rejects. */
+  async #archive(): Promise<void> {
+    const { log, clock } = this.#options
+    const source = new LocalSource(this.#member)
+    // `problems` reports what has a remedy, but only once it has lasted.
+    const atLevel = (level: 'info' | 'warn' | 'error') => (fields: object, message?: string) =>
+      log['cure' in fields && 'detail' in fields ? 'info' : level](fields, message)
+    const quieter = { info: atLevel('info'), warn: atLevel('warn'), error: atLevel('error') }
+    const own = { source, log: quieter, failsFast: false, isContinuable: true }
+    this.#archiver = new Archiver({ ...this.#options, ...own })
+    this.#isWriting = true
+    try {
+      await this.#archiver.run()
+    } catch (err) {
+      log.error({ err }, 'the archiver has failed, and starts again')
+      this.#restartAtMs = clock.monotonicMs() + RESTART_MS
+    }
+    this.#isWriting = false
+  }
+
+  #check({ others }: ArchivingFacts, nowMs: number): void {
+    this.#checkAtMs = nowMs + CHECK_MS
+    const known = others.map(({ archiving }) => archiving?.storedIndex ?? 0)
+    this.#storedIndex = Math.max(this.#storedIndex, this.#archiver?.storedIndex ?? 0, ...known)
+    // Any member may be the next leader, and then needs the log that is not archived yet.
+    this.#member.feed.keepAfter(this.#storedIndex)
+    const isCovered = !this.#member.leader || others.some(({ archiving }) => archiving?.isWriting)
+    if (this.#archiver !== undefined) this.problems = problemsOf(this.#archiver, this.#stage)
+    else this.problems = isCovered ? [] : [NO_ARCHIVER]
+  }
+}
+
+function problemsOf(archiver: Archiver, stage: ArchiveStage): Problem[] {
+  const { failures, lagSeconds } = archiver.report()
+  const effect = stage === 'awaitingBase' ? 'the restored cluster does not serve yet, because ' : ''
+  const problems = failures.map(({ code, detail, cure }) => ({
+    kind: `archive/${code}`,
+    afterMs: FAILURE_MS,
+    message: inVariables(`${effect}the archive has a problem (${detail}): ${cure}`),
+  }))
+  if (lagSeconds < LAG_SECONDS_MAX || stage === 'awaitingBase') return problems
+  // The warning is repeated whenever the lag has grown fourfold.
+  const step = Math.floor(Math.log2(lagSeconds / LAG_SECONDS_MAX) / 2)
+  const message = `the archive is at least ${Math.floor(lagSeconds)} seconds behind, and the writes of that time are lost if all disks are: check the storage of RAFTBASE_ARCHIVE and the connection to it`
+  return [...problems, { kind: `archiveLag/${step}`, afterMs: 0, message }]
+}
