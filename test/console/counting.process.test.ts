@@ -11,18 +11,19 @@ const CALLS_PER_TURN = 5
 type Call = readonly ['reads' | 'writes', (kv: Keys, key: string) => Promise<unknown>]
 
 /** A new method of `kv` does not compile until it is listed here. */
-const CALLS: Record<Exclude<keyof Keys, 'pages' | 'trimHistory'> | 'expiringPut', Call> = {
-  get: ['reads', (kv, key) => kv.get(key)],
-  list: ['reads', (kv, prefix) => kv.list({ prefix }).next()],
-  expiry: ['reads', (kv, key) => kv.expiry(key)],
-  put: ['writes', (kv, key) => kv.put(key, 1)],
-  expiringPut: ['writes', (kv, key) => kv.put(key, 1, { ttlSeconds: 600 })],
-  touch: ['writes', (kv, key) => kv.touch(key, { ttlSeconds: 600 })],
-  increment: ['writes', (kv, key) => kv.increment(key)],
-  delete: ['writes', (kv, key) => kv.delete(key)],
-  write: ['writes', (kv, key) => kv.write([{ type: 'put', key, value: 1 }])],
-  transaction: ['writes', (kv, key) => kv.transaction((writes) => writes.put(key, 1))],
-}
+const CALLS: Record<Exclude<keyof Keys, 'pages' | 'trimHistory' | 'usage'> | 'expiringPut', Call> =
+  {
+    get: ['reads', (kv, key) => kv.get(key)],
+    list: ['reads', (kv, prefix) => kv.list({ prefix }).next()],
+    expiry: ['reads', (kv, key) => kv.expiry(key)],
+    put: ['writes', (kv, key) => kv.put(key, 1)],
+    expiringPut: ['writes', (kv, key) => kv.put(key, 1, { ttlSeconds: 600 })],
+    touch: ['writes', (kv, key) => kv.touch(key, { ttlSeconds: 600 })],
+    increment: ['writes', (kv, key) => kv.increment(key)],
+    delete: ['writes', (kv, key) => kv.delete(key)],
+    write: ['writes', (kv, key) => kv.write([{ type: 'put', key, value: 1 }])],
+    transaction: ['writes', (kv, key) => kv.transaction((writes) => writes.put(key, 1))],
+  }
 
 test('every call of a turn is counted once', async () => {
   const cluster = await ProcessCluster.create(1)

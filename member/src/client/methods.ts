@@ -68,6 +68,12 @@ import {
   type StatusRequest,
   type StatusResponse,
 } from '../wire/maintenance.gen.ts'
+import {
+  decodeUsageResponse,
+  encodeUsageRequest,
+  type UsageRequest,
+  type UsageResponse,
+} from '../wire/machines.gen.ts'
 
 /** One method of etcd's services. */
 export interface Method<Request, Response> {
@@ -232,6 +238,14 @@ export const STATUS: Method<StatusRequest, StatusResponse> = {
   path: '/etcdserverpb.Maintenance/Status',
   encode: encodeStatusRequest,
   decode: decodeStatusResponse,
+  isIdempotent: true,
+  isRead: true,
+}
+
+export const USAGE: Method<UsageRequest, UsageResponse> = {
+  path: '/raftbase.Machines/Usage',
+  encode: encodeUsageRequest,
+  decode: decodeUsageResponse,
   isIdempotent: true,
   isRead: true,
 }

@@ -43,7 +43,7 @@ import {
 } from './entry.ts'
 import { ExpiringKeys, type Lifetimes } from './expiring-keys.ts'
 import { type Expiry, type Incremented, TTL } from './expiry.ts'
-import { DELETE_RANGE, type Method, PUT, RANGE } from '../client/methods.ts'
+import { DELETE_RANGE, type Method, PUT, RANGE, USAGE } from '../client/methods.ts'
 import {
   absentBeside,
   CALL_VALIDATORS,
@@ -385,6 +385,12 @@ export class Keys {
       checkOptions('kv.trimHistory', options, CALL_VALIDATORS)
       await this.#rpc.call(TRIM_HISTORY, { name }, options)
     })
+  }
+
+  /** @internal Reads how much of one member's quota its durable data takes. */
+  async usage(options: CallOptions = {}): Promise<{ usedBytes: number; quotaBytes: number }> {
+    const { durableBytes, quotaBytes } = await this.#rpc.call(USAGE, {}, options)
+    return { usedBytes: durableBytes, quotaBytes: quotaBytes || Infinity }
   }
 
   /**

@@ -94,3 +94,103 @@ export function encodeTrimHistoryResponse(m: TrimHistoryResponse): Uint8Array {
 export function decodeTrimHistoryResponse(bytes: Uint8Array): TrimHistoryResponse {
   return readTrimHistoryResponse(new Reader(bytes))
 }
+
+/** Asks how full one member's store is, so that a program can leave room for others. */
+export interface UsageRequest {
+}
+
+/** A UsageRequest with every field that `fields` does not name at its default. */
+export function newUsageRequest(): UsageRequest {
+  return {}
+}
+
+export function writeUsageRequest(_w: Writer, _m: UsageRequest): void {}
+
+export function readUsageRequest(r: Reader): UsageRequest {
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      default:
+        r.skip(tag)
+    }
+  }
+  return {}
+}
+
+export function encodeUsageRequest(m: UsageRequest): Uint8Array {
+  const w = new Writer()
+  writeUsageRequest(w, m)
+  return w.finish()
+}
+
+export function decodeUsageRequest(bytes: Uint8Array): UsageRequest {
+  return readUsageRequest(new Reader(bytes))
+}
+
+export interface UsageResponse {
+  readonly header: ResponseHeader | undefined
+  /** The bytes that neither compaction nor eviction can free. */
+  readonly durableBytes: number
+  /** This is 0 if the member has no quota. */
+  readonly quotaBytes: number
+}
+
+/** A UsageResponse with every field that `fields` does not name at its default. */
+export function newUsageResponse(fields: Partial<UsageResponse> = {}): UsageResponse {
+  return {
+    header: fields.header,
+    durableBytes: fields.durableBytes ?? 0,
+    quotaBytes: fields.quotaBytes ?? 0,
+  }
+}
+
+export function writeUsageResponse(w: Writer, m: UsageResponse): void {
+  if (m.header !== undefined) {
+    w.byte(10)
+    const mark = w.begin()
+    writeResponseHeader(w, m.header)
+    w.end(mark)
+  }
+  if (m.durableBytes !== 0) {
+    w.byte(16)
+    w.safeInt(m.durableBytes)
+  }
+  if (m.quotaBytes !== 0) {
+    w.byte(24)
+    w.safeInt(m.quotaBytes)
+  }
+}
+
+export function readUsageResponse(r: Reader): UsageResponse {
+  let header: ResponseHeader | undefined
+  let durableBytes = 0
+  let quotaBytes = 0
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 10: {
+        const outerEnd = r.enter()
+        header = readResponseHeader(r)
+        r.leave(outerEnd)
+        break
+      }
+      case 16:
+        durableBytes = r.safeInt()
+        break
+      case 24:
+        quotaBytes = r.safeInt()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { header, durableBytes, quotaBytes }
+}
+
+export function encodeUsageResponse(m: UsageResponse): Uint8Array {
+  const w = new Writer()
+  writeUsageResponse(w, m)
+  return w.finish()
+}
+
+export function decodeUsageResponse(bytes: Uint8Array): UsageResponse {
+  return readUsageResponse(new Reader(bytes))
+}

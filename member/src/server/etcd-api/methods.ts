@@ -23,6 +23,7 @@ import { lock, unlock } from './services/lock.ts'
 import { defragment, memberStatus, moveLeader } from './services/maintenance.ts'
 import { raiseRevision } from './services/raise-revision.ts'
 import { trimHistory } from './services/trim-history.ts'
+import { usage } from './services/usage.ts'
 import { rangeStream } from './services/range-stream.ts'
 import { snapshot } from './services/snapshot.ts'
 import { watch } from './services/watch.ts'
@@ -71,6 +72,7 @@ export const METHODS: ReadonlyMap<string, Method> = new Map([
   ['/raftbase.Keys/Deadlines', deadlines],
   ['/raftbase.Keys/Batch', batch],
   ['/raftbase.Machines/TrimHistory', trimHistory],
+  ['/raftbase.Machines/Usage', usage],
   ['/raftbase.Migration/RaiseRevision', raiseRevision],
   ['/grpc.health.v1.Health/Check', check],
   ['/grpc.health.v1.Health/Watch', watchHealth],

@@ -70,6 +70,7 @@ const TABLE = [
 
   { needs: 'user', rest: ['getOpenApi', 'getRevision'] },
   { needs: 'user', methods: lease('LeaseGrant', 'LeaseTimeToLive', 'LeaseLeases') },
+  { needs: 'user', methods: service('raftbase.Machines')('Usage') },
   {
     needs: 'user',
     operatorPresents: 'nothing',

@@ -91,6 +91,7 @@ export interface ServingMember {
     | 'level'
     | 'isNew'
     | 'commonLevel'
+    | 'durableBytes'
     | 'alarms'
     | 'auth'
     | 'timeMs'
