@@ -12,7 +12,6 @@ import { createBackend } from '../../member/src/sdk/adapters/bullmq/bullmq.ts'
 import { connect } from '../../member/src/sdk/index.ts'
 import { memoryOf } from '../bench/compare/cluster/counters.ts'
 import { figuresOf } from '../faults/support/churner.ts'
-import { sleep } from '../faults/support/duration.ts'
 import { eventually } from '../support/eventually.ts'
 import { collectGarbage } from '../support/garbage.ts'
 import { expectAtMostNightly } from '../support/nightly.ts'
@@ -85,9 +84,7 @@ test.each([
   { jobs: 'removes', opts: REMOVED },
   { jobs: 'keeps', opts: {} },
 ])('a full store refuses new jobs, and a worker that $jobs jobs finishes all', async ({ opts }) => {
-  const { queue, counts, add, startWorker, completed } = await start([
-    `-quota-backend-bytes=${8 * MIB}`,
-  ])
+  const { queue, add, startWorker, completed } = await start([`-quota-backend-bytes=${8 * MIB}`])
   const refusal = { code: 'NO_SPACE', message: expect.stringContaining('job') }
   await expect(add(100_000, () => opts)).rejects.toMatchObject(refusal)
   const fillUp = async () => {
@@ -98,12 +95,6 @@ test.each([
   const count = await queue.count()
   console.log(`8 MiB hold ${count} jobs`)
   startWorker()
-  if (opts !== REMOVED) {
-    // A finished job is larger than a waiting one, so the reserve runs out and the worker stops.
-    await completed(count / 4)
-    for (let before = 0; counts.completed > before; await sleep(3000)) before = counts.completed
-    await queue.clean(0, 0, 'completed')
-  }
   await completed(count)
   await queue.clean(0, 0, 'completed')
   await queue.add('job', DATA)

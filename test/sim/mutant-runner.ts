@@ -12,6 +12,7 @@ import { runOrderedCalls } from './ordered-calls.ts'
 import { runPartitionOwners } from './partition-owners.ts'
 import { type Plan, planOf } from '../../member/src/simulator/plan.ts'
 import { checkProgress } from './progress.ts'
+import { QUEUE_SCENARIOS } from './queues/scenarios.ts'
 import { describeFailure, type RunFailure, runPlan } from './run.ts'
 import { Scenario } from './scenario.ts'
 import { STORIES } from './stories.ts'
@@ -103,6 +104,9 @@ async function run(mutant: Mutant, seed: number): Promise<RunFailure | undefined
   }
   if (mutant.discovery !== undefined) {
     return SCENARIOS[mutant.discovery](new Platform(seed)).then(() => undefined, describeFailure)
+  }
+  if (mutant.queues !== undefined) {
+    return QUEUE_SCENARIOS[mutant.queues](seed).then(() => undefined, describeFailure)
   }
   if (mutant.batchRule !== undefined) {
     return Promise.resolve()

@@ -5,6 +5,7 @@ import type { BatchRule } from './batches/rules.ts'
 import type { ScenarioName } from './discovery/scenarios.ts'
 import type { Patch } from './patches.ts'
 import type { FaultName } from './progress.ts'
+import type { QueueScenarioName } from './queues/scenarios.ts'
 
 export interface Mutant {
   readonly name: string
@@ -43,6 +44,8 @@ export interface Mutant {
   readonly progress?: FaultName
   /** The mutant runs this scenario of discovery. */
   readonly discovery?: ScenarioName
+  /** The mutant runs this scenario of BullMQ's backend. */
+  readonly queues?: QueueScenarioName
   /** The mutant runs the scenario of this rule. */
   readonly batchRule?: BatchRule
   /** The conditions that every run of this mutant has, in addition to those of its seed. */

@@ -71,6 +71,7 @@ const CONTROLS = [
   MUTANTS.find(({ isOrderedCalls }) => isOrderedCalls === true)!,
   MUTANTS.find(({ progress }) => progress !== undefined)!,
   MUTANTS.find(({ discovery }) => discovery !== undefined)!,
+  MUTANTS.find(({ queues }) => queues !== undefined)!,
   MUTANTS.find(({ batchRule }) => batchRule !== undefined)!,
   MUTANTS.find(({ story }) => story !== undefined)!,
   MUTANTS.find((mutant) => mutant.with?.archives === true)!,

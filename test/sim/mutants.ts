@@ -14,6 +14,7 @@ import type { Mutant } from './mutant.ts'
 import { ORDERED_CALL_MUTANTS } from './ordered-call-mutants.ts'
 import { PARTITION_MUTANTS } from './partition-mutants.ts'
 import { PROGRESS_MUTANTS } from './progress-mutants.ts'
+import { QUEUE_MUTANTS } from './queues/mutants.ts'
 import { STRAIN_MUTANTS } from './strain-mutants.ts'
 import { USER_MUTANTS } from './user-mutants.ts'
 import { WATCH_MUTANTS } from './watch-mutants.ts'
@@ -453,6 +454,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...STRAIN_MUTANTS,
   ...ORDERED_CALL_MUTANTS,
   ...PARTITION_MUTANTS,
+  ...QUEUE_MUTANTS,
   ...PROGRESS_MUTANTS,
   ...DISCOVERY_MUTANTS,
 ]

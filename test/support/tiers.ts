@@ -15,7 +15,7 @@ export const CLIENTS = ['test/clients/**/*.test.ts']
 /** These start no process, but take too long for `make test`. */
 const LONG_SIMULATIONS = [
   'test/sim/{archive,deadlines,progress,simulate-machine,discovery/discovery}.test.ts',
-  'test/sim/{moments,ordered-calls,partitions,scenarios,strains,users}.test.ts',
+  'test/sim/{moments,ordered-calls,partitions,queues/queues,scenarios,strains,users}.test.ts',
 ]
 export const INTEGRATION = [
   'test/**/*.process.test.ts',

@@ -18,6 +18,12 @@ const FAULTS: ReadonlySet<string> = new Set(
 )
 const SETTLE_MS = 60_000
 
+interface ProgramsOptions {
+  readonly leases: boolean
+  /** Changes the plan that the seed has drawn. */
+  readonly adjust?: (plan: Plan) => Plan
+}
+
 export class Programs {
   readonly cluster: SimCluster
   readonly #plan: Plan
@@ -26,7 +32,7 @@ export class Programs {
   /** True once all faults are healed, which tells the programs to finish. */
   isOver = false
 
-  constructor(seed: number, { leases }: { readonly leases: boolean }) {
+  constructor(seed: number, { leases, adjust = (plan) => plan }: ProgramsOptions) {
     const forced = {
       reconfigures: false,
       operates: false,
@@ -41,7 +47,10 @@ export class Programs {
       strain: 'none',
       trims: false,
     })
-    this.#plan = { ...plan, faults: plan.faults.filter(({ action }) => FAULTS.has(action.type)) }
+    this.#plan = adjust({
+      ...plan,
+      faults: plan.faults.filter(({ action }) => FAULTS.has(action.type)),
+    })
     this.cluster = new SimCluster({ plan: this.#plan, checkers: allCheckers(), traceLevel: 'off' })
     const { world } = this.cluster
     this.#frontEnd = new FrontEnd({ world, prng: this.cluster.fork(), electionMs: plan.electionMs })

@@ -1,21 +1,22 @@
 // Tests the cases in which the limits of the store could fail a job or a call that Redis accepts.
 
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { Queue, Worker } from 'bullmq'
+import { FlowProducer, Queue, Worker } from 'bullmq'
 import { expect, onTestFinished, test } from 'vitest'
 import {
   type BackendOptions,
   createBackend,
 } from '../../../../member/src/sdk/adapters/bullmq/bullmq.ts'
-import { Calls } from '../../../../member/src/sdk/adapters/bullmq/store/calls.ts'
-import { type Host, pause } from '../../../../member/src/sdk/adapters/bullmq/store/host.ts'
 import { startTestCluster } from '../../../../member/src/sdk/testing/testing.ts'
 import { useBundledThreads } from '../../../support/bundled-threads.ts'
 
 useBundledThreads()
 
-async function started(work: () => Promise<unknown>, options?: BackendOptions) {
-  const cluster = await startTestCluster({ settings: { quotaBackendBytes: 8 * 1024 * 1024 } })
+async function started(work: () => Promise<unknown>, options?: BackendOptions, quotaMib = 64) {
+  const cluster = await startTestCluster({
+    settings: { quotaBackendBytes: quotaMib * 1024 * 1024 },
+  })
   const backend = createBackend(cluster, options)
   const queue = new Queue('q', { connection: {} }, backend)
   const worker = new Worker('q', work, { connection: {} }, backend)
@@ -23,7 +24,7 @@ async function started(work: () => Promise<unknown>, options?: BackendOptions) {
     await Promise.all([queue.close(), worker.close()])
     await cluster.close()
   })
-  return { kv: cluster.kv, queue, worker }
+  return { kv: cluster.kv, backend, queue, worker }
 }
 
 test('a job fails with the start of an error that is larger than a request', async () => {
@@ -53,26 +54,46 @@ test('retryJobs retries each job once, although it fails again before the last s
 test('a worker whose result does not fit warns, and completes the job once there is space', async () => {
   const warned = Promise.withResolvers<string>()
   const logger = { info() {}, warn: (_: object, message: string) => warned.resolve(message) }
-  const { kv, queue, worker } = await started(async () => 'x'.repeat(1_200_000), { logger })
-  for (let i = 0; i < 6; i++) await kv.put(`other/${i}`, new Uint8Array(1024 * 1024))
-  await queue.add('job', {})
+  const { kv, queue, worker } = await started(async () => 'x'.repeat(1_200_000), { logger }, 8)
+  for (let i = 0; i < 5; i++) await kv.put(`other/${i}`, new Uint8Array(1024 * 1024))
+  const [[error]] = await Promise.all([once(worker, 'error'), queue.add('job', {})])
+  expect(error).toMatchObject({ code: 'NO_SPACE' })
   expect(await warned.promise).toContain('the store is full')
   await Promise.all([once(worker, 'completed'), kv.delete({ prefix: 'other/' })])
   expect(await queue.getJob('1')).toMatchObject({ attemptsStarted: 1, attemptsMade: 1 })
 })
 
 test.each([
-  [11_000, 'fulfilled'],
-  [600_000, 'rejected'],
-])(
-  'a call whose response waits behind an event loop that is blocked for %i ms is %s',
-  async (blockedMs, status) => {
-    let nowMs = 0
-    const calls = new Calls({ timeoutMs: 10_000, clock: { monotonicMs: () => nowMs } } as Host)
-    const settled = Promise.allSettled([calls.add('call')])
-    nowMs = blockedMs
-    await pause(100)
-    calls.resolve(1, 'response')
-    expect(await settled).toMatchObject([{ status }])
-  },
-)
+  ['doubles when it is escaped', (bytes: number) => '"'.repeat(bytes / 2)],
+  [
+    'does not compress',
+    (bytes: number) =>
+      randomBytes(bytes)
+        .map((n) => 35 + (n % 92))
+        .toString()
+        .replaceAll('\\', '!'),
+  ],
+])('data and results of the stated sizes fit, even if their text %s', async (_, textOf) => {
+  const [data, result] = [textOf(650 * 1024), textOf(450 * 1024)]
+  const { backend, queue, worker } = await started(async () => result)
+  const flows = new FlowProducer({ connection: {} }, backend)
+  onTestFinished(() => flows.close())
+  const children = [{ name: 'child', queueName: 'q', data }]
+  const [, { job }] = await Promise.all([
+    once(worker, 'completed'),
+    flows.add({ name: 'parent', queueName: 'other', children }),
+  ])
+  expect(Object.values(await job.getChildrenValues())[0] === result).toBe(true)
+  await queue.upsertJobScheduler('yearly', { pattern: '0 0 1 1 *' }, { data })
+})
+
+test('a job whose result is too large fails without running again', async () => {
+  const { queue, worker } = await started(async () => 'x'.repeat(2_000_000))
+  worker.on('error', () => {})
+  const job = await queue.add('job', {}, { attempts: 3 })
+  await expect.poll(() => job.getState()).toBe('failed')
+  expect(await queue.getJob('1')).toMatchObject({
+    attemptsStarted: 1,
+    failedReason: expect.stringContaining('450 KiB'),
+  })
+})

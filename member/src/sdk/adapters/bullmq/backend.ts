@@ -20,8 +20,10 @@ interface Identity {
 
 export function backendOf(connection: Connection, identity: Identity): IQueueBackend {
   const { name, options, role } = identity
-  const isPatient = role === 'worker' || role === 'listener'
-  const client = new QueueClient(connection, `${options.prefix ?? 'bull'}:${name}`, { isPatient })
+  const outlastsOutages = role === 'worker' || role === 'listener'
+  const client = new QueueClient(connection, `${options.prefix ?? 'bull'}:${name}`, {
+    outlastsOutages,
+  })
   return Object.assign(
     new Backend(client, identity),
     addMethods(client),
@@ -51,6 +53,7 @@ class Backend extends EventEmitter {
     this.#identity = identity
     this.qualifiedName = client.name
     const { name } = identity.options
+    if (identity.role !== 'sibling') this.#connection.onError = (error) => this.emit('error', error)
     if (identity.role === 'worker')
       this.#connection.announce(this.clientName(name ? `:w:${name}` : ''))
   }
@@ -95,6 +98,10 @@ class Backend extends EventEmitter {
       return found.length > 0 ? found : Infinity
     }, timeoutMs || Infinity)
     if (events === undefined) return null
+    if (number > 0 && events[0]![1] > number + 1) {
+      const message = `a QueueEvents of ${this.qualifiedName} has missed events that were trimmed before it read them: raise the queue's streams.events.maxLen, or return smaller results`
+      this.#connection.store.host.warn(message, message)
+    }
     return [
       [this.toKey('events'), events.map(([ms, count, ...fields]) => [`${ms}-${count}`, fields])],
     ]

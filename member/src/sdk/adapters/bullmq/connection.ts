@@ -1,25 +1,33 @@
 // The life of one Queue, Worker, QueueEvents or FlowProducer on the store that they share: its
-// unfinished calls, its blocking wait, and its entry in the list of clients.
+// unfinished calls, its blocking wait, and its entry in the list of clients. Renewing that entry also
+// shows whether the cluster can be reached, which calls without a timeout would never say.
 
-import { randomId } from '../../../../../lib/prng.ts'
-import { codeOf, pause } from './store/host.ts'
+import { setMaxListeners } from 'node:events'
+import { RaftbaseError } from '../../../../../lib/errors.ts'
+import { codeOf } from './store/host.ts'
 import type { Store } from './store/store.ts'
 
 const CLIENT_TTL_SECONDS = 30
-const CLIENT_RENEWAL_MS = 10_000
+/** Shorter failures, such as an election, are no error. */
+const OUTAGE_MS = 4000
+const RENEWAL = { everyMs: 10_000, timeoutMs: 5000, afterFailureMs: 2000 }
 
 export class Connection {
   readonly store: Store
+  readonly id: string
+  /** Takes the failures that reject no call. */
+  onError: (error: Error) => void = () => undefined
   closing: Promise<void> | undefined
-  /** Resolves once the connection's name is listed, or could not be. */
+  /** Resolves once the cluster is open, and after `announce` only once the queues can be read. */
   ready: Promise<unknown>
   readonly #closed = new AbortController()
   readonly #unfinished = new Set<Promise<unknown>>()
-  #blocking = new AbortController()
+  #blocking = newController()
   #listing: Promise<void> | undefined
 
   constructor(store: Store) {
     this.store = store
+    this.id = store.host.newId()
     store.retain()
     this.ready = new Promise<void>((resolve, reject) => {
       store.host.handle.onSettled((failure) =>
@@ -40,7 +48,7 @@ export class Connection {
   }
 
   resume(): void {
-    if (this.blocking.aborted && this.closing === undefined) this.#blocking = new AbortController()
+    if (this.blocking.aborted && this.closing === undefined) this.#blocking = newController()
   }
 
   /** Runs a call that `close` waits for. Later calls work too, as on a shared Redis connection. */
@@ -59,7 +67,11 @@ export class Connection {
     if (this.#listing !== undefined) return
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#listing = this.#keepListed(name, resolve).finally(resolve)
-    this.ready = Promise.all([this.ready, promise])
+    const read = this.store.query(() => undefined, {
+      lane: this,
+      timeoutStartsAt: this.#closed.signal,
+    })
+    this.ready = Promise.all([this.ready, promise, read])
     this.ready.catch(() => undefined)
   }
 
@@ -78,22 +90,44 @@ export class Connection {
   async #keepListed(name: string, onListed: () => void): Promise<void> {
     const { host } = this.store
     const { signal } = this.#closed
-    const id = randomId()
+    const { id } = this
     const key = host.layout.clients + id
     const report = (error: unknown): void => {
       if (codeOf(error) !== 'NO_SPACE') host.report('list a worker', error)
     }
+    let failingSinceMs = Infinity
     while (!signal.aborted && !host.handle.isClosing) {
+      let delayMs = RENEWAL.everyMs
+      const sinceMs = Math.min(failingSinceMs, host.clock.monotonicMs())
+      failingSinceMs = Infinity
       await host.handle
-        .whenOpen(host.timeoutMs, async ({ kv }, call) => {
+        .whenOpen(RENEWAL.timeoutMs, async ({ kv }, call) => {
           const options = { ttlSeconds: CLIENT_TTL_SECONDS, ...call }
           if ((await kv.touch(key, options)) === undefined)
             await kv.put(key, `id=${id} name=${name}`, options)
         })
-        .catch(report)
+        .catch((error: unknown) => {
+          if (!host.isTransient(error)) return report(error)
+          delayMs = RENEWAL.afterFailureMs
+          failingSinceMs = sinceMs
+          const isOutage = host.clock.monotonicMs() - sinceMs >= OUTAGE_MS
+          if (isOutage && !signal.aborted) this.onError(outage(error as RaftbaseError))
+        })
       onListed()
-      await pause(CLIENT_RENEWAL_MS, signal)
+      await host.pause(delayMs, signal)
     }
     await host.handle.whenOpen(host.timeoutMs, ({ kv }, call) => kv.delete(key, call)).catch(report)
   }
+}
+
+/** Each of a worker's jobs may listen while it waits for space. */
+function newController(): AbortController {
+  const controller = new AbortController()
+  setMaxListeners(0, controller.signal)
+  return controller
+}
+
+function outage(cause: RaftbaseError): RaftbaseError {
+  const message = `the queue cannot reach its cluster, and continues once a majority of the members is up and connected: ${cause.message}`
+  return new RaftbaseError('TIMEOUT', message, { cause })
 }

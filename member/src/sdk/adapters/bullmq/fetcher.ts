@@ -1,17 +1,23 @@
-// Wakes an idle worker and fetches its next job. All idle workers see a new job at once, so those
-// that keep losing jobs to other programs first wait for a random time, and then look again.
+// Wakes an idle worker and fetches its next job. All workers see a new job at once, and the program that
+// wrote last would win every race. So each worker waits for its turn (rules/sharing.ts), but not for long.
 
-import { systemPrng } from '../../../../../lib/prng.ts'
+import type { WorkerOptions } from 'bullmq'
+import { finite } from './convert.ts'
 import type { QueueClient } from './queue-client.ts'
-import { type Fetch, type Fetched, idleMsOf } from './rules/fetching.ts'
+import { availableCountOf, type Fetch, type Fetched, idleMsOf } from './rules/fetching.ts'
 import type { Queue } from './rules/queue.ts'
-import { endOfMicrotasks, pause } from './store/host.ts'
+import { placeOf } from './rules/sharing.ts'
+import { endOfMicrotasks } from './store/host.ts'
 
 /** A worker repeats a failed fetch at once, so the failure is held back for this long. */
 const FAILED_FETCH_MS = 1000
 /** A worker that awaits a delayed job reads the wall clock at this interval, since that may jump. */
 const CLOCK_CHECK_MS = 250
-const BACKOFF = { msMin: 4, msMax: 100, decay: 0.75 }
+/** A worker that is ahead of another waits this long before it fills its next slot. */
+const LEAD_MS = { perJob: 5, max: 40 }
+/** The tokens of a worker's own loop. A program that polls with `getNextJob` would block the line. */
+const LOOP_TOKEN = /^[\da-f-]{36}:\d+$/
+const WORKER_ID_LENGTH = 8
 
 /** BullMQ fetches once the time `score` has come. */
 export interface Marker {
@@ -21,43 +27,80 @@ export interface Marker {
 
 export class Fetcher {
   readonly #client: QueueClient
-  #backoffMs = 0
-  #isWoken = false
+  readonly #options: Partial<WorkerOptions>
+  readonly #id: string
+  #hasWaited = false
+  #leadMs = 0
+  /** A worker that has found no job awaits its turn, and overtakes the others if that does not come. */
+  #state: 'awaitsTurn' | 'ready' | 'overtakes' = 'ready'
 
-  constructor(client: QueueClient) {
+  constructor(client: QueueClient, options: Partial<WorkerOptions>) {
     this.#client = client
+    this.#options = options
+    this.#id = client.connection.id.slice(-WORKER_ID_LENGTH)
+  }
+
+  fetchOf(token: string, overtakes?: true): Fetch {
+    const { name: workerName, lockDuration, limiter } = this.#options
+    const taker =
+      this.#hasWaited || LOOP_TOKEN.test(token) ? { id: this.#id, overtakes } : undefined
+    return { token, workerName, limiter, lockMs: finite(lockDuration) ?? 30_000, taker }
+  }
+
+  /** Takes the result of a fetch that was part of another command. */
+  noteFetched({ job }: Fetched): void {
+    if (job === undefined && this.#state === 'ready') this.#state = 'awaitsTurn'
   }
 
   async waitForJob(timeoutMs: number): Promise<Marker | null> {
     const { blocking, store } = this.#client.connection
     const { clock } = store.host
     const endMs = clock.monotonicMs() + timeoutMs
+    this.#hasWaited = true
     let marker = await this.#client.waitFor(markerOf, timeoutMs)
-    while (marker !== undefined && this.#backoffMs >= BACKOFF.msMin) {
-      await pause(systemPrng().next(Math.ceil(this.#backoffMs)), blocking)
-      if ((await this.#client.waitFor(markerOf, 1)) !== undefined) break
+    while (marker !== undefined && !(await this.#awaitTurn())) {
       marker = await this.#client.waitFor(markerOf, endMs - clock.monotonicMs())
     }
-    this.#isWoken = marker !== undefined
     // A worker that is closing must not take one more job.
     return blocking.aborted ? { member: '0', score: Infinity } : (marker ?? null)
   }
 
-  async fetch(fetch: Fetch): Promise<Fetched> {
+  async fetch(token: string): Promise<Fetched> {
     const { store, blocking } = this.#client.connection
-    const { contentionCount } = store
-    const fetched = await this.#client.run('fetchJob', fetch).catch(async (error: unknown) => {
-      await pause(FAILED_FETCH_MS, blocking)
+    try {
+      if (this.fetchOf(token).taker !== undefined && !blocking.aborted) {
+        // BullMQ fetches without `waitForJob` when a delay or a rate limit ends.
+        if (this.#state === 'awaitsTurn') await this.#awaitTurn()
+        else if (this.#leadMs > 0) await store.host.pause(this.#leadMs, blocking)
+        if (blocking.aborted) return {}
+      }
+      const fetch = this.fetchOf(token, this.#state === 'overtakes' || undefined)
+      const fetched = await this.#client.run('fetchJob', fetch)
+      this.#state = 'ready'
+      this.#leadMs = Math.min((fetched.leadCount ?? 0) * LEAD_MS.perJob, LEAD_MS.max)
+      this.noteFetched(fetched)
+      // An `add` of the same batch returns to its caller before the worker starts that job.
+      await endOfMicrotasks()
+      return fetched
+    } catch (error) {
+      await store.host.pause(FAILED_FETCH_MS, blocking)
       throw error
-    })
-    if (fetched.job !== undefined) this.#backoffMs *= BACKOFF.decay
-    else if (this.#isWoken && store.contentionCount > contentionCount) {
-      this.#backoffMs = Math.min(2 * this.#backoffMs + BACKOFF.msMin, BACKOFF.msMax)
     }
-    this.#isWoken = false
-    // An `add` of the same batch returns to its caller before the worker starts that job.
-    await endOfMicrotasks()
-    return fetched
+  }
+
+  /** Returns false if the workers ahead have taken all jobs. */
+  async #awaitTurn(): Promise<boolean> {
+    const turn = await this.#client.waitFor((queue) => {
+      if (idleMsOf(queue) > 0) return { hasCome: false }
+      const place = placeOf(queue, this.#id)
+      if (place === 0) return { hasCome: true }
+      const count = availableCountOf(queue, this.#options.limiter, place + 1)
+      // Under a rate limit, a fetch tells the worker how long to sleep.
+      return count === 0 || count > place ? { hasCome: true } : Infinity
+    }, this.#client.connection.store.handoverMs)
+    if (turn?.hasCome === false) return false
+    this.#state = turn === undefined ? 'overtakes' : 'ready'
+    return true
   }
 }
 

@@ -6,23 +6,27 @@ import type { Commands } from './rules/commands.ts'
 import { Queue } from './rules/queue.ts'
 import { HAS_FAILED_CHILDREN } from './rules/refusals.ts'
 import type { Command, Outcome } from './store/batch.ts'
+import type { Origin } from './store/calls.ts'
 import type { Draft } from './store/draft.ts'
-import { pause } from './store/host.ts'
 
 const FULL_RETRY_MS = 1000
 const FULL =
-  "the store is full: let workers finish jobs, remove finished ones with removeOnComplete, removeOnFail or queue.clean, or raise the members' quotaBackendBytes"
+  "the store is full, or the rest of it is left to other data: let workers finish jobs, remove finished ones with removeOnComplete, removeOnFail or queue.clean, remove events with queue.trimEvents, or raise the members' quotaBackendBytes"
 
 export class QueueClient {
   readonly connection: Connection
   readonly name: string
-  readonly #isPatient: boolean
+  readonly #outlastsOutages: boolean
 
-  /** The calls of a patient client outlast any outage, until its connection is interrupted. */
-  constructor(connection: Connection, name: string, { isPatient }: { isPatient: boolean }) {
+  /** With `outlastsOutages`, calls have no timeout until the connection is interrupted. */
+  constructor(
+    connection: Connection,
+    name: string,
+    { outlastsOutages }: { outlastsOutages: boolean },
+  ) {
     this.connection = connection
     this.name = name
-    this.#isPatient = isPatient
+    this.#outlastsOutages = outlastsOutages
   }
 
   async run<Name extends keyof Commands>(
@@ -41,7 +45,7 @@ export class QueueClient {
   read<T>(query: (queue: Queue) => T): Promise<T> {
     const { connection } = this
     return connection.track(() =>
-      connection.store.query((draft) => query(this.#queueOf(draft)), this.#patience),
+      connection.store.query((draft) => query(this.#queueOf(draft)), this.#origin),
     )
   }
 
@@ -57,18 +61,24 @@ export class QueueClient {
   /** A worker waits for space, because BullMQ fails a job whose completion was rejected. */
   async #execute(command: Command): Promise<Outcome> {
     const { store } = this.connection
-    for (;;) {
-      const outcome = await store.execute(command, this.#patience)
+    for (let isFirst = true; ; isFirst = false) {
+      const outcome = await store.execute(command, this.#origin)
       if (outcome.isFull !== true) return outcome
       const error = new RaftbaseError('NO_SPACE', FULL)
-      if (this.#patience?.aborted !== false) throw error
+      const { timeoutStartsAt } = this.#origin
+      if (timeoutStartsAt?.aborted !== false) throw error
+      if (isFirst) this.connection.onError(error)
       store.host.report('continue its workers', error)
-      await pause(FULL_RETRY_MS, this.#patience)
+      await store.host.pause(FULL_RETRY_MS, timeoutStartsAt)
     }
   }
 
-  get #patience(): AbortSignal | undefined {
-    return this.#isPatient ? this.connection.blocking : undefined
+  get #origin(): Origin {
+    const { connection } = this
+    return {
+      lane: connection,
+      timeoutStartsAt: this.#outlastsOutages ? connection.blocking : undefined,
+    }
   }
 
   #queueOf(draft: Draft): Queue {

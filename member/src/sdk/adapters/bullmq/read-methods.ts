@@ -59,7 +59,7 @@ export function jobReadMethods(client: QueueClient) {
       return read(key.slice(client.name.length + 1, key.lastIndexOf(':')), (job) => {
         const total = job?.childCount(kind) ?? 0
         const [low, high] = boundsOf(start, end, total)
-        const children = job?.children(kind, high).slice(low) ?? []
+        const children = job?.children(kind, low, high) ?? []
         const items = children.map((child) =>
           kind === 'processed' ? { id: keyOf(child), v: parse(child.value) } : { id: keyOf(child) },
         )
@@ -83,13 +83,14 @@ export function queueReadMethods(client: QueueClient) {
     getRanges: (types, start = 0, end = 1, isAscending = false) =>
       client.read((queue) =>
         types.map(stateOf).map((state) => {
-          const [low, high] = boundsOf(start, end, queue.count(state))
-          const ids = queue
-            .index(state, high, !isAscending)
-            .slice(low)
-            .map(([, id]) => id)
+          const count = queue.count(state)
+          const [low, high] = boundsOf(start, end, count)
+          const rows = isAscending
+            ? queue.range(state, low, high)
+            : queue.range(state, count - high, count - low)
+          const ids = rows.map(([, id]) => id)
           // BullMQ itself reverses an ascending range of these two states.
-          const isReversed = isAscending && (state === 'wait' || state === 'active')
+          const isReversed = !isAscending || state === 'wait' || state === 'active'
           return (isReversed ? ids.toReversed() : ids) as [string]
         }),
       ),
@@ -149,7 +150,7 @@ function boundsOf(start: number, end: number, count: number): [number, number] {
 function countOf(queue: Queue, type: string, beforeMs: number | undefined): number {
   if (type === 'repeat') return schedulersOf(queue).length
   if (type !== 'delayed' || beforeMs === undefined) return queue.count(stateOf(type))
-  return queue.indexUntil('delayed', beforeMs - 1, Infinity).length
+  return queue.countUntil('delayed', beforeMs - 1)
 }
 
 /** Without any page, all children are returned. */
@@ -160,7 +161,7 @@ function dependenciesOf(job: Job | undefined, pages: DependenciesOpts): Record<s
   for (const kind of paged.length > 0 ? paged : kinds) {
     const { cursor = 0, count = 20 } = pages[kind] ?? { count: Infinity }
     const end = cursor + count
-    const children = job?.children(kind, end).slice(cursor) ?? []
+    const children = job?.children(kind, cursor, end) ?? []
     if (kind === 'unprocessed' || kind === 'failed') result[kind] = children.map(keyOf)
     else result[kind] = valuesOf(children, kind === 'processed' ? parse : textOf)
     if (paged.length > 0)

@@ -4,8 +4,8 @@ import type { IQueueBackend, KeepJobs, MinimalJob, WorkerOptions } from 'bullmq'
 import { failureOf, finite, nextJobOf, retentionOf } from './convert.ts'
 import { Fetcher } from './fetcher.ts'
 import type { QueueClient } from './queue-client.ts'
-import type { Fetch } from './rules/fetching.ts'
 import type { Finished, Texts } from './rules/records.ts'
+import { codeOf } from './store/host.ts'
 
 interface Ending {
   readonly state: Finished
@@ -16,7 +16,7 @@ interface Ending {
 }
 
 export function workerMethods(client: QueueClient, options: Partial<WorkerOptions>) {
-  const fetcher = new Fetcher(client)
+  const fetcher = new Fetcher(client, options)
   const finish = async (
     { id = '', opts }: Pick<MinimalJob, 'id' | 'opts'>,
     { keep, fetchNext, ...rest }: Ending,
@@ -28,18 +28,19 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
       ),
       attempts: finite(opts.attempts) ?? 0,
       pointsMax: finite(options.metrics?.maxDataPoints),
-      next: fetchNext ? fetchOf(options, rest.token) : undefined,
+      next: fetchNext ? fetcher.fetchOf(rest.token) : undefined,
       ...rest,
     })
+    fetcher.noteFetched(done)
     const hasNews = (done.job ?? done.limitedMs ?? done.dueMs) !== undefined
     return { finishedOn: done.finishedOn, result: hasNews ? nextJobOf(done) : [] }
   }
   return {
     waitForJob: (seconds) => fetcher.waitForJob(seconds * 1000),
-    moveToActive: async (token) => nextJobOf(await fetcher.fetch(fetchOf(options, token))),
+    moveToActive: async (token) => nextJobOf(await fetcher.fetch(token)),
     async moveToCompleted(job, value, keep, token, fetchNext) {
       const texts = { returnvalue: JSON.stringify(value) ?? 'null' }
-      return finish(job, { state: 'completed', texts, keep, token, fetchNext })
+      return finish(job, { state: 'completed', texts, keep, token, fetchNext }).catch(withoutRetry)
     },
     moveToFailed(job, failedReason, keep, token, fetchNext, fields) {
       return finish(job, {
@@ -57,7 +58,7 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
       token = '0',
       { skipAttempt, fieldsToUpdate, fetchNext } = {},
     ) {
-      const next = fetchNext === true ? fetchOf(options, token) : undefined
+      const next = fetchNext === true ? fetcher.fetchOf(token) : undefined
       const attempt = { isAttempt: skipAttempt !== true, texts: failureOf(fieldsToUpdate) }
       const fetched = await client.run('delayJob', {
         id,
@@ -67,6 +68,7 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
         next,
         ...attempt,
       })
+      fetcher.noteFetched(fetched)
       return fetched.job === undefined ? [] : nextJobOf(fetched)
     },
     moveToWaitingChildren: (id, token, opts) =>
@@ -99,6 +101,8 @@ export function lockMethods(client: QueueClient, options: Partial<WorkerOptions>
   } satisfies Partial<IQueueBackend>
 }
 
-function fetchOf({ name, lockDuration, limiter }: Partial<WorkerOptions>, token: string): Fetch {
-  return { token, workerName: name, limiter, lockMs: finite(lockDuration) ?? 30_000 }
+/** A job whose result is too large has done its work. This name keeps BullMQ from running it again. */
+function withoutRetry(error: Error): never {
+  if (codeOf(error) === 'REQUEST_TOO_LARGE') error.name = 'UnrecoverableError'
+  throw error
 }

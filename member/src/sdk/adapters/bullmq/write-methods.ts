@@ -11,10 +11,13 @@ import type { Template } from './rules/schedulers.ts'
 import { STEP_JOBS_MAX } from './rules/waiting.ts'
 import { codeOf } from './store/host.ts'
 import { tooLarge, VALUE_BYTES_MAX } from './store/layout.ts'
+import { numberKey } from './store/table.ts'
 
 /** A part of this length is small enough for another program to run it. */
 const BULK_PART_LENGTH = 300 * 1024
 const JOB_OVERHEAD_LENGTH = 128
+/** A longer part would block the event loop for too long. */
+const BULK_PART_JOBS = 1000
 
 export function addMethods(client: QueueClient) {
   return {
@@ -149,17 +152,21 @@ async function sweep(
   limit = Number.MAX_SAFE_INTEGER,
 ): Promise<string[]> {
   const isByTime = state === 'completed' || state === 'failed'
-  const rows = await client.read((queue) =>
-    isByTime ? queue.indexUntil(state, untilMs, limit) : queue.index(state, Infinity),
-  )
+  // Jobs that arrive meanwhile must not keep the sweep from ending.
+  const last = isByTime
+    ? numberKey(untilMs + 1)
+    : await client.read((queue) => {
+        const count = queue.count(state)
+        return queue.range(state, count - 1, count)[0]?.[0] ?? ''
+      })
   const removed: string[] = []
-  while (rows.length > 0 && removed.length < limit) {
-    await inHalves(STEP_JOBS_MAX, async (count) => {
-      const ids = rows.slice(0, count).map(([, id]) => id)
-      removed.push(
-        ...(await client.run('sweep', { state, untilMs, ids, limit: limit - removed.length })),
-      )
-      rows.splice(0, count)
+  for (let after = ''; after < last && removed.length < limit; ) {
+    after = await inHalves(STEP_JOBS_MAX, async (count) => {
+      const page = await client.read((queue) => queue.index(state, count, after))
+      const ids = page.filter(([place]) => place <= last).map(([, id]) => id)
+      const args = { state, untilMs, ids, limit: limit - removed.length }
+      if (ids.length > 0) removed.push(...(await client.run('sweep', args)))
+      return page[count - 1]?.[0] ?? last
     })
   }
   if (removed.length > 0) await client.connection.store.freeSpace()
@@ -183,7 +190,7 @@ function partsOf(jobs: readonly NewJob[]): NewJob[][] {
   for (const added of jobs) {
     const { name, data = '', opts = '' } = added.job
     const length = JOB_OVERHEAD_LENGTH + name.length + data.length + opts.length
-    if (length > freeLength) {
+    if (length > freeLength || parts.at(-1)?.length === BULK_PART_JOBS) {
       // A job that can never fit is refused before any part is added.
       const bytes = Buffer.byteLength(JSON.stringify(data))
       if (bytes > VALUE_BYTES_MAX) throw tooLarge(bytes)

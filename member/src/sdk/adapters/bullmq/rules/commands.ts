@@ -1,12 +1,12 @@
 // All commands on queues, grouped by their need for space. Each is a synchronous function of a queue
 // and one JSON argument.
 
-import type { Rules } from '../store/batch.ts'
+import type { Command, Rules } from '../store/batch.ts'
 import { GROWTH } from '../store/space.ts'
 import { addJob, addJobs } from './adding.ts'
 import { removeClaim } from './deduplication.ts'
 import { publishEvent, trimEvents } from './events.ts'
-import { fetchJob, removeRateLimit, setRateLimit } from './fetching.ts'
+import { fillSlot, removeRateLimit, setRateLimit } from './fetching.ts'
 import {
   awaitChildren,
   delayJob,
@@ -19,6 +19,7 @@ import {
 import { removeChildDependency } from './flows.ts'
 import { extendLocks, recoverStalled } from './locks.ts'
 import { Queue } from './queue.ts'
+import type { NewJob } from './records.ts'
 import {
   obliterate,
   removeJob,
@@ -36,7 +37,7 @@ import {
   updateData,
   updateProgress,
 } from './updating.ts'
-import { changeDelay, changePriority, promote, promoteJobs } from './waiting.ts'
+import { changeDelay, changePriority, promote, promoteJobs, STEP_JOBS_MAX } from './waiting.ts'
 
 const ADDING = { addJob, addJobs, publishEvent, upsertScheduler }
 const WORKING = {
@@ -46,7 +47,7 @@ const WORKING = {
   changeDelay,
   changePriority,
   delayJob,
-  fetchJob,
+  fetchJob: fillSlot,
   finishJob,
   promote,
   promoteJobs,
@@ -80,14 +81,54 @@ const COMMANDS = { ...ADDING, ...WORKING, ...REMOVING }
 
 export type Commands = typeof COMMANDS
 
+type Typed = {
+  [Name in keyof Commands]: { name: Name; args: Parameters<Commands[Name]>[1] }
+}[keyof Commands]
+
+/** Text of this length costs about as much as a small job, in time and in space. */
+const JOB_LENGTH = 1024
+const SHORT_LENGTH_MAX = 100
+const STEPS: ReadonlySet<string> = new Set<keyof Commands>([
+  'obliterate',
+  'promoteJobs',
+  'retryAllFinished',
+  'sweep',
+])
+
 export const RULES: Rules = {
-  // This must rise with every change to the name, argument or result of a command.
+  // This must rise with every change to a command, except for fields that older rules may ignore.
   version: 1,
-  growthOf({ name }) {
-    if (name in ADDING) return GROWTH.adds
-    return name in WORKING ? GROWTH.works : GROWTH.removes
+  growthOf(command) {
+    if (command.name in ADDING) return GROWTH.adds
+    if (storesText(command)) return GROWTH.stores
+    return command.name in WORKING ? GROWTH.works : GROWTH.removes
+  },
+  weightOf(command) {
+    const { name, args } = command as Typed
+    if (name === 'addJob') return weightOfJob(args)
+    if (name === 'addJobs') return args.jobs.reduce((sum, added) => sum + weightOfJob(added), 1)
+    return STEPS.has(name) ? STEP_JOBS_MAX : 1 + Math.floor(textLengthOf(command) / JOB_LENGTH)
   },
   run(draft, { name, queue, args }, nowMs) {
     return COMMANDS[name as keyof Commands](new Queue(draft, queue, nowMs), args as never)
   },
+}
+
+function weightOfJob({ job }: NewJob): number {
+  return 1 + Math.floor((job.data?.length ?? 0) / JOB_LENGTH)
+}
+
+/** Returns true if the command can make a job much larger than it was when it was accepted. */
+function storesText(command: Command): boolean {
+  const { name, args } = command as Typed
+  if (name === 'finishJob' && args.retention.count === 0) return false
+  return name === 'addLog' || textLengthOf(command) > SHORT_LENGTH_MAX
+}
+
+function textLengthOf(command: Command): number {
+  const { name, args } = command as Typed
+  if (name === 'updateData') return args.data.length
+  if (name === 'updateProgress') return args.progress.length
+  if (name !== 'finishJob') return 0
+  return (args.texts.returnvalue ?? args.texts.stacktrace ?? '').length
 }

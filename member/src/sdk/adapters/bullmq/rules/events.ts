@@ -1,6 +1,8 @@
 // The stream of a queue's events. A row holds about a kilobyte of them, under the number of its last
-// one. The stream is trimmed by whole rows, so its length is approximate, as it is in Redis.
+// one. The stream is trimmed by whole rows, so its length is approximate, as it is in Redis. Events
+// hold results, so the stream is also bounded by bytes, which it counts in segments of equal size.
 
+import { Buffer } from 'node:buffer'
 import { numberKey, numberOf } from '../store/table.ts'
 import type { Queue } from './queue.ts'
 import type { QueueEvent } from './records.ts'
@@ -9,6 +11,10 @@ const ROW_LENGTH = 1024
 const EVENT_OVERHEAD_LENGTH = 32
 const DEFAULT_COUNT_MAX = 10_000
 const TRIMMED_ROWS_MAX = 10_000
+/** A queue that keeps more events than the default has larger segments. */
+const SEGMENT_BYTES = 256 * 1024
+/** More segments are kept of recent events, so that listeners get a burst of large results. */
+const SEGMENTS = { kept: 4, keptIfRecent: 16, recentMs: 10_000 }
 
 export type EventId = readonly [timeMs: number, number: number]
 
@@ -23,8 +29,13 @@ export function publishEvent(queue: Queue, args: { fields: string[]; countMax: n
 
 /** Returns the number of events that were removed. */
 export function trimEvents(queue: Queue, { countMax }: { countMax: number }): number {
-  if (queue.record.events.length > countMax) seal(queue)
+  if (queue.record.events.length > countMax) seal(queue, countMaxOf(queue))
   return trim(queue, countMax, TRIMMED_ROWS_MAX)
+}
+
+/** Removes the large events of a burst after which the queue has been quiet. */
+export function expireEvents(queue: Queue, rowsMax: number): void {
+  trim(queue, Infinity, rowsMax)
 }
 
 export function lastEventId({ record }: Queue): EventId {
@@ -58,23 +69,39 @@ function append(queue: Queue, fields: readonly string[], countMax?: number): voi
   record.events = [...record.events, [record.eventMs, ++record.eventCount, ...fields]]
   record.eventsLength += fields.reduce((sum, field) => sum + field.length, EVENT_OVERHEAD_LENGTH)
   if (record.eventsLength < ROW_LENGTH) return
-  trim(queue, countMax ?? Number(record.meta['opts.maxLenEvents'] ?? DEFAULT_COUNT_MAX), 2)
-  seal(queue)
+  const keptCount = countMax ?? countMaxOf(queue)
+  // A large row may have to displace many small ones.
+  trim(queue, keptCount, 2 * Math.floor(record.eventsLength / ROW_LENGTH))
+  seal(queue, keptCount)
 }
 
-function seal(queue: Queue): void {
+function countMaxOf({ record }: Queue): number {
+  return Number(record.meta['opts.maxLenEvents'] ?? DEFAULT_COUNT_MAX)
+}
+
+function seal(queue: Queue, countMax: number): void {
   const record = queue.edit()
+  const segmentBytes = Math.ceil(SEGMENT_BYTES * Math.max(1, countMax / DEFAULT_COUNT_MAX))
+  let { ends, openBytes } = record.eventSegments ?? { ends: [], openBytes: 0 }
+  openBytes += Buffer.byteLength(JSON.stringify(record.events))
+  for (; openBytes >= segmentBytes; openBytes -= segmentBytes) {
+    ends = [...ends.slice(-SEGMENTS.keptIfRecent), record.eventCount]
+  }
+  record.eventSegments = { ends, openBytes }
   queue.draft.insert(queue.table('event'), numberKey(record.eventCount), record.events)
   record.events = []
   record.eventsLength = 0
 }
 
 function trim(queue: Queue, countMax: number, limit: number): number {
-  const through = queue.record.eventCount - countMax
-  if (through <= 0) return 0
+  const { eventCount, eventSegments } = queue.record
+  const before = (segments: number): number =>
+    Math.max(eventCount - countMax, eventSegments?.ends.at(-1 - segments) ?? 0)
+  if (before(SEGMENTS.kept) === 0) return 0
   let removedCount = 0
   for (const [key, events] of queue.draft.scan<QueueEvent[]>(queue.table('event'), { limit })) {
-    if (numberOf(key) > through) break
+    const isRecent = queue.nowMs - (events.at(-1)?.[0] ?? 0) < SEGMENTS.recentMs
+    if (numberOf(key) > before(isRecent ? SEGMENTS.keptIfRecent : SEGMENTS.kept)) break
     queue.draft.delete(queue.table('event'), key)
     removedCount += events.length
   }

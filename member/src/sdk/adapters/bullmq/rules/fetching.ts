@@ -4,6 +4,7 @@ import { numberOf } from '../store/table.ts'
 import { emit } from './events.ts'
 import type { Queue } from './queue.ts'
 import type { WholeJob } from './records.ts'
+import { countTaken, joinLine, leaveLine, type Taker } from './sharing.ts'
 import { promoteDue } from './waiting.ts'
 
 /** A fetch that has to load its job also loads this many of the following ones. */
@@ -14,6 +15,7 @@ export interface Fetch {
   readonly lockMs: number
   readonly workerName?: string | undefined
   readonly limiter?: { readonly max: number; readonly duration: number } | undefined
+  readonly taker?: Taker | undefined
 }
 
 export interface Fetched {
@@ -22,15 +24,44 @@ export interface Fetched {
   readonly limitedMs?: number
   /** The time at which the next delayed job is due. */
   readonly dueMs?: number | undefined
+  /** The worker is this many jobs ahead of another one with free slots. */
+  readonly leadCount?: number
 }
 
-export function fetchJob(queue: Queue, { token, lockMs, workerName, limiter }: Fetch): Fetched {
+export function fetchJob(queue: Queue, fetch: Fetch): Fetched {
+  const fetched = takeJob(queue, fetch)
+  const { taker } = fetch
+  if (taker === undefined) return fetched
+  if (fetched.job === undefined) joinLine(queue, taker)
+  else leaveLine(queue, taker)
+  return fetched
+}
+
+/** A fetch that does not replace a finished job. */
+export function fillSlot(queue: Queue, fetch: Fetch): Fetched {
+  const fetched = fetchJob(queue, fetch)
+  if (fetched.job === undefined || fetch.taker === undefined) return fetched
+  return { job: fetched.job, leadCount: countTaken(queue, fetch.taker) }
+}
+
+/** Counts the jobs that the rate limit allows now. It looks at no more than `dueMax` delayed ones. */
+export function availableCountOf(queue: Queue, limiter: Fetch['limiter'], dueMax: number): number {
+  const usedCount = limitedMsOf(queue, 0) > 0 ? queue.record.limiter!.count : 0
+  const count = queue.readyCount + queue.indexUntil('delayed', queue.nowMs, dueMax).length
+  return Math.max(0, Math.min(count, rateMaxOf(queue, limiter) - usedCount))
+}
+
+function rateMaxOf({ record }: Queue, limiter: Fetch['limiter']): number {
+  return Number(record.meta['max'] ?? limiter?.max ?? Infinity)
+}
+
+function takeJob(queue: Queue, { token, lockMs, workerName, limiter }: Fetch): Fetched {
   promoteDue(queue)
   const {
     nowMs,
     record: { meta },
   } = queue
-  const max = Number(meta['max'] ?? limiter?.max ?? Infinity)
+  const max = rateMaxOf(queue, limiter)
   const limitedMs = limitedMsOf(queue, max)
   if (limitedMs > 0) return { limitedMs }
   if (queue.isPaused || queue.isMaxed) return {}

@@ -11,7 +11,7 @@ import { countFinished } from './metrics.ts'
 import { Job, type Queue } from './queue.ts'
 import type { Finished, NewJob, Texts } from './records.ts'
 import { REFUSE } from './refusals.ts'
-import { goesFirst, makeDelayed, makeReady, promoteDue, stepOf } from './waiting.ts'
+import { goesFirst, makeDelayed, makeReady, promoteDue, STEP_JOBS_MAX, stepOf } from './waiting.ts'
 
 /** Each log line of an old job is a write. Beyond this many, later completions remove the rest. */
 const RETENTION_WRITES_MAX = 5000
@@ -168,9 +168,12 @@ function applyRetention(
   const discardAt = (rows: readonly Row<string>[]): void => {
     for (const job of queue.jobsAt(rows)) if (queue.draft.savepoint < writesMax) discard(job)
   }
-  if (age !== undefined) discardAt(queue.indexUntil(state, queue.nowMs - age * 1000, stepOf(limit)))
-  const excess = count > 0 ? queue.count(state) - count : 0
-  if (excess > 0) discardAt(queue.index(state, stepOf(excess)))
+  queue.draft.takeBacklog(STEP_JOBS_MAX, (step) => {
+    if (age !== undefined)
+      discardAt(queue.indexUntil(state, queue.nowMs - age * 1000, Math.min(step, stepOf(limit))))
+    const excess = count > 0 ? queue.count(state) - count : 0
+    if (excess > 0) discardAt(queue.index(state, Math.min(step, excess)))
+  })
 }
 
 function discard(job: Job): void {

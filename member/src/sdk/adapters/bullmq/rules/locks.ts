@@ -2,7 +2,7 @@
 // even if its time is over. Clocks therefore decide when a job runs again, but never who finishes it.
 
 import { expireClaims } from './deduplication.ts'
-import { emit } from './events.ts'
+import { emit, expireEvents } from './events.ts'
 import type { Job, Queue } from './queue.ts'
 import { REFUSE } from './refusals.ts'
 import { schedulerOf } from './schedulers.ts'
@@ -10,6 +10,7 @@ import { makeReady, STEP_JOBS_MAX } from './waiting.ts'
 
 /** BullMQ passes this token to move an active job without the lock's own token. */
 const ANY_TOKEN = '0'
+const STALLED_JOBS_MAX = 2000
 
 export interface Held {
   readonly id: string
@@ -44,6 +45,7 @@ export function recoverStalled(
   { intervalMs, countMax }: { intervalMs: number; countMax: number },
 ): string[] {
   expireClaims(queue, STEP_JOBS_MAX)
+  expireEvents(queue, STEP_JOBS_MAX)
   const { nowMs } = queue
   if (queue.count('active') === 0) return []
   const { stalledCheckMs: previousMs = -Infinity } = queue.record
@@ -52,7 +54,7 @@ export function recoverStalled(
   const stalled = queue
     .jobsAt(queue.index('active', Infinity))
     .filter((job) => !job.isLocked && job.record.lock!.sinceMs <= previousMs)
-  return stalled.slice(0, 4 * STEP_JOBS_MAX).map((job) => {
+  return stalled.slice(0, STALLED_JOBS_MAX).map((job) => {
     const { stalledCounter = 0, repeatJobKey } = job.record
     job.update({ stalledCounter: stalledCounter + 1 })
     if (stalledCounter >= countMax && schedulerOf(queue, repeatJobKey) === undefined) {

@@ -2,6 +2,8 @@
 // index, which is a table of IDs in the order in which jobs leave that state.
 
 import type { Draft } from '../store/draft.ts'
+import { QUEUES } from '../store/layout.ts'
+import { countLeading } from '../store/sorted-keys.ts'
 import { numberKey, numberOf, type Row, textKey } from '../store/table.ts'
 import {
   type ChildKind,
@@ -15,7 +17,8 @@ import {
 } from './records.ts'
 import { REFUSE } from './refusals.ts'
 
-const QUEUES = 'queue'
+/** A member sorts the whole index for each page from its end, so such pages cost this much more. */
+const REVERSE_COST = 8
 const NEW_QUEUE: Readonly<QueueRecord> = {
   lastJobId: 0,
   sequence: 0,
@@ -88,12 +91,33 @@ export class Queue {
     return this.record.meta['paused'] !== undefined
   }
 
-  /** Returns the places and IDs at one end of a state's index. */
-  index(state: State, limit: number, reverse = false): Row<string>[] {
+  /** Returns the first places and IDs of a state's index. */
+  index(state: State, limit: number, after?: string): Row<string>[] {
     const count = this.count(state)
     if (count === 0) return []
-    if (reverse && limit >= count) return this.index(state, count).toReversed()
-    return this.draft.scan(this.table(state), { limit: Math.min(limit, count), reverse })
+    return this.draft.scan(this.table(state), { limit: Math.min(limit, count), after })
+  }
+
+  /** Returns the rows [low, high) of a state's index, which it reads from the cheaper end. */
+  range(state: State, low: number, high: number): Row<string>[] {
+    const [count, limit] = [this.count(state), high - low]
+    if (low < 0 || limit <= 0) return []
+    const reverse = REVERSE_COST * (count - low) < high
+    const offset = reverse ? count - high : low
+    const rows = this.draft.scan<string>(this.table(state), { limit, reverse, offset })
+    return reverse ? rows.toReversed() : rows
+  }
+
+  /** Counts the rows of an index that is sorted by time, as far as `timeMs`. */
+  countUntil(state: State, timeMs: number): number {
+    const isEarly = (offset: number): boolean =>
+      offset < this.count(state) &&
+      this.draft
+        .scan(this.table(state), { limit: 1, offset })
+        .some(([place]) => numberOf(place) <= timeMs)
+    let bound = 1
+    while (isEarly(bound)) bound *= 2
+    return this.draft.misses.size > 0 ? 0 : countLeading(bound, isEarly)
   }
 
   /** Returns the first rows of an index that is sorted by time, as far as `timeMs`. */
@@ -265,10 +289,12 @@ export class Job {
     return this.record.children?.[kind] ?? 0
   }
 
-  children(kind: ChildKind, countMax = Infinity): Child[] {
-    const limit = Math.min(countMax, this.childCount(kind))
-    if (limit === 0) return []
-    return this.queue.draft.scan<Child>(this.#childTable(kind), { limit }).map(([, child]) => child)
+  children(kind: ChildKind, offset = 0, end = Infinity): Child[] {
+    const limit = Math.min(end, this.childCount(kind)) - offset
+    if (limit <= 0) return []
+    return this.queue.draft
+      .scan<Child>(this.#childTable(kind), { limit, offset })
+      .map(([, child]) => child)
   }
 
   hasChild(kind: ChildKind, child: Job): boolean {

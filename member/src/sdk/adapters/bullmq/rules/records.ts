@@ -61,11 +61,17 @@ export interface QueueRecord {
   meta: Readonly<Record<string, string>>
   limiter?: { readonly count: number; readonly untilMs: number } | undefined
   stalledCheckMs?: number
+  /** The workers that wait for a job, of which the first has waited longest. */
+  idleWorkers?: readonly string[]
+  /** The workers that are filling their slots from a backlog. */
+  takers?: readonly (readonly [id: string, count: number, atMs: number])[]
   /** The newest events, until they are long enough for a row of their own. */
   events: readonly QueueEvent[]
   eventsLength: number
   eventCount: number
   eventMs: number
+  /** The numbers of the events that ended the last segments, and the bytes of the open segment. */
+  eventSegments?: { readonly ends: readonly number[]; readonly openBytes: number }
 }
 
 /** A job to be added. With an empty ID, it gets the next number of its queue. */

@@ -5,7 +5,9 @@ import type { Job, Queue } from './queue.ts'
 import { REFUSE } from './refusals.ts'
 
 /** A command moves or removes at most this many jobs of its own choice, so that its entry is small. */
-export const STEP_JOBS_MAX = 500
+export const STEP_JOBS_MAX = 200
+/** Delayed jobs compete by their priorities only if they are promoted together. */
+const PROMOTED_JOBS_MAX = 500
 
 /** `prev` is the earlier state that the event names. */
 export function makeReady(
@@ -33,8 +35,9 @@ export function makeDelayed(job: Job, { fromMs, delay }: { fromMs: number; delay
 
 export function promoteDue(queue: Queue): void {
   if (queue.count('delayed') === 0) return
-  for (const job of queue.jobsAt(queue.indexUntil('delayed', queue.nowMs, STEP_JOBS_MAX)))
-    endDelay(job)
+  queue.draft.takeBacklog(PROMOTED_JOBS_MAX, (count) => {
+    for (const job of queue.jobsAt(queue.indexUntil('delayed', queue.nowMs, count))) endDelay(job)
+  })
 }
 
 export function promote(queue: Queue, { id }: { id: string }): void {

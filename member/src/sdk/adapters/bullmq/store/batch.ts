@@ -4,6 +4,9 @@
 import type { Draft } from './draft.ts'
 import { RECEIPTS } from './layout.ts'
 
+/** A batch takes no more commands after this much of `Draft.work`, so that it blocks nobody for long. */
+const WORK_MAX = 2000
+
 /** Commands and outcomes are JSON, because they may pass between programs. */
 export interface Command {
   readonly name: string
@@ -25,6 +28,8 @@ export interface Rules {
   readonly version: number
   /** Returns one of GROWTH. */
   growthOf(command: Command): number
+  /** Estimates the cost of a command, where that of one small job is 1. */
+  weightOf(command: Command): number
   run(draft: Draft, command: Command, nowMs: number): unknown
 }
 
@@ -68,17 +73,32 @@ export class Batch {
     this.#options = options
   }
 
-  run(commands: Numbered<Command>): Numbered<Outcome> {
-    return commands.map(([number, command]) => [number, this.#runOne(command)])
+  /** Runs the first command, and further ones while they have used less than `part` of the work left. */
+  run(commands: Numbered<Command>, part = 1): Numbered<Outcome> {
+    const draft = this.#draft
+    const workMax = draft.work + part * (WORK_MAX - draft.work)
+    const outcomes: [number, Outcome][] = []
+    for (const [number, command] of commands) {
+      outcomes.push([number, this.#runOne(command)])
+      if (draft.work >= workMax) break
+    }
+    return outcomes
   }
 
-  serve({ writer, commands }: Request): void {
-    if (receiptFor(this.#draft, writer, commands) !== undefined) return
-    this.acknowledge(writer, commands, this.run(commands))
+  /** Gives each request an equal part of the work. Returns those for which none was left. */
+  serve(requests: readonly Request[]): readonly Request[] {
+    for (const [i, { writer, commands }] of requests.entries()) {
+      if (this.#draft.work >= WORK_MAX) return requests.slice(i)
+      if (receiptFor(this.#draft, writer, commands) !== undefined) continue
+      // The last part is for the serving program's own commands.
+      const outcomes = this.run(commands, 1 / (requests.length - i + 1))
+      this.acknowledge(writer, outcomes, outcomes)
+    }
+    return []
   }
 
-  acknowledge(writer: string, commands: Numbered<Command>, outcomes: Receipt['outcomes']): void {
-    const through = commands.at(-1)?.[0]
+  acknowledge(writer: string, ran: Numbered<Outcome>, outcomes: Receipt['outcomes']): void {
+    const through = ran.at(-1)?.[0]
     if (through !== undefined) this.#draft.set(RECEIPTS, writer, { through, outcomes })
   }
 

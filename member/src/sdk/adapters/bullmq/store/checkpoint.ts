@@ -1,16 +1,18 @@
 // Copies the journal's rows to their own keys, and then deletes its entries. The state is the same
-// after every step, so a program may stop anywhere. Each step is a compare-and-swap on the key of the
+// after every step, so a program may stop anywhere. Each step is conditional on the key of the
 // checkpoint, so a program that was overtaken cannot write old rows over newer ones.
 
 import { Buffer } from 'node:buffer'
 import type { KeyWrite } from '../../../index.ts'
 import type { Host } from './host.ts'
 import { RECEIPT_TTL_SECONDS, RECEIPTS } from './layout.ts'
-import type { DirtyRow, View } from './view.ts'
+import type { DirtyRow } from './section.ts'
+import type { View } from './view.ts'
 
 /** A step fits the default of -max-txn-ops. */
 const STEP_WRITES_MAX = 120
 const STEP_BYTES_MAX = 128 * 1024
+const PARALLEL_STEPS_MAX = 4
 
 /** Rejects with CONDITION_FAILED if another program has taken over. */
 export async function writeCheckpoint(
@@ -19,6 +21,7 @@ export async function writeCheckpoint(
   write: (writes: readonly KeyWrite[]) => Promise<{ readonly revision: number }>,
 ): Promise<void> {
   const key = layout.checkpoint
+  await view.readAll()
   const previous = await kv.get(key, call)
   const last = view.entries.at(-1)
   if (last === undefined) return
@@ -28,8 +31,13 @@ export async function writeCheckpoint(
   let ifRevision: number = previous.revision
   // The rows are current only as long as no other checkpoint has covered their last entry.
   const guard: KeyWrite = { type: 'check', key: last.key, ifRevision: last.revision }
-  for (const step of stepsOf(rowWrites(layout.rows, view.dirtyRows, begunAt))) {
+  const steps = stepsOf(rowWrites(layout.rows, view.dirtyRows, begunAt))
+  for (const step of steps) {
+    // The put also tells the other programs that the checkpoint is making progress.
     ifRevision = (await write([guard, { type: 'put', key, value, ifRevision }, ...step])).revision
+    const isOwn: KeyWrite = { type: 'check', key, ifRevision }
+    const next = Array.from({ length: PARALLEL_STEPS_MAX }, () => steps.next().value)
+    await Promise.all(next.flatMap((more) => (more ? [write([guard, isOwn, ...more])] : [])))
   }
   for (const step of stepsOf(truncation)) await write([{ type: 'check', key, ifRevision }, ...step])
   view.truncate(last.key)
@@ -63,7 +71,7 @@ function* rowWrites(
   }
 }
 
-function* stepsOf(writes: Iterable<KeyWrite>): Generator<KeyWrite[]> {
+function* stepsOf(writes: Iterable<KeyWrite>): Generator<KeyWrite[], undefined> {
   let step: KeyWrite[] = []
   let stepBytes = 0
   for (const write of writes) {

@@ -9,6 +9,12 @@ export type Write = readonly [table: string, key: string, value: unknown, isNew:
 
 export type Miss = { readonly table: Table } & ({ readonly key: string } | Scan)
 
+/** Loading a row takes as long as this many writes, and so much text takes as long as one. */
+const WORK = { perMiss: 8, textLength: 250 }
+const BACKLOG = { workMax: 400, countMin: 2 }
+
+type TableOf = (name: string, key?: string) => Table
+
 interface Undo {
   readonly table: Table
   readonly key: string
@@ -19,26 +25,33 @@ interface Undo {
 /** Values are JSON, and are never changed in place. */
 export class Draft {
   readonly misses = new Map<string, Miss>()
-  readonly #tableOf: (name: string) => Table
+  /** The number of the view's last load into any table that the run has read. */
+  lastLoad = 0
+  readonly #tableOf: TableOf
   readonly #undos: Undo[] = []
+  #textLength = 0
+  #backlogWork = 0
 
-  constructor(tableOf: (name: string) => Table) {
+  constructor(tableOf: TableOf) {
     this.#tableOf = tableOf
   }
 
   get(name: string, key: string): unknown {
-    const table = this.#tableOf(name)
+    const table = this.#tableOf(name, key)
     const value = table.get(key)
+    this.lastLoad = Math.max(this.lastLoad, table.lastLoad)
+    if (typeof value === 'string') this.#textLength += value.length
     if (value === undefined) this.misses.set(`${name}/${key}`, { table, key })
     return value ?? undefined
   }
 
   scan<T>(name: string, scan: Scan): Row<T>[] {
     const table = this.#tableOf(name)
-    const rows = table.scan(scan)
-    if (rows.length < scan.limit && !table.isComplete) {
+    const { rows, missingCount } = table.scan(scan)
+    this.lastLoad = Math.max(this.lastLoad, table.lastLoad)
+    if (missingCount > 0) {
       const reverse = scan.reverse === true && scan.limit !== Infinity
-      this.misses.set(`${name}\n${reverse}`, { table, reverse, limit: scan.limit - rows.length })
+      this.misses.set(`${name}\n${reverse}`, { table, reverse, limit: missingCount })
     }
     return rows as Row<T>[]
   }
@@ -54,6 +67,27 @@ export class Draft {
 
   delete(name: string, key: string): void {
     this.#write(name, key, null, false)
+  }
+
+  /** Estimates the time that the run has cost so far, in units of one small write. */
+  get work(): number {
+    return (
+      this.#undos.length +
+      WORK.perMiss * this.misses.size +
+      this.#textLength / WORK.textLength -
+      this.#backlogWork
+    )
+  }
+
+  /**
+   * Runs a side task that takes up to `countMax` items of a backlog. These tasks have a budget of their
+   * own, after which each takes only a few items, so that they leave time for the other commands.
+   */
+  takeBacklog(countMax: number, task: (count: number) => void): void {
+    if (this.#backlogWork >= BACKLOG.workMax) return task(Math.min(countMax, BACKLOG.countMin))
+    const before = this.work
+    task(countMax)
+    this.#backlogWork += this.work - before
   }
 
   get savepoint(): number {
@@ -83,7 +117,8 @@ export class Draft {
   }
 
   #write(name: string, key: string, value: unknown, isNew: boolean): void {
-    const table = this.#tableOf(name)
+    const table = this.#tableOf(name, key)
+    if (typeof value === 'string') this.#textLength += value.length
     const old = table.get(key)
     this.#undos.push({ table, key, old, isNew: isNew || old === null })
     table.set(key, value)

@@ -2,9 +2,10 @@
 // entry was computed from exactly the entries before it. The watch only saves round trips.
 
 import { Buffer } from 'node:buffer'
+import { invariant } from '../../../../../../lib/assert.ts'
 import { RaftbaseError } from '../../../../../../lib/errors.ts'
 import type { Change, Entry } from '../../../index.ts'
-import { codeOf, type Host, pause } from './host.ts'
+import { codeOf, type Host } from './host.ts'
 import { decodeEntry, decodeHead, type Encoded, FORMAT, type Head } from './layout.ts'
 import { numberKey } from './table.ts'
 import { View } from './view.ts'
@@ -18,6 +19,8 @@ const REWATCH_MS = 200
 
 export class Journal {
   readonly view: View
+  /** Identifies this program in entries, requests and receipts. */
+  readonly writer: string
   head = EMPTY
   /** The numbers of the reserve's pieces. */
   readonly reserve = new Set<number>()
@@ -36,6 +39,7 @@ export class Journal {
   constructor(host: Host, onRequest: (key: string, json: string | undefined) => void) {
     this.#host = host
     this.#onRequest = onRequest
+    this.writer = host.newId()
     this.view = new View(host)
   }
 
@@ -45,7 +49,10 @@ export class Journal {
       if (this.#following === undefined) {
         this.#isLoaded = false
         this.#following = new AbortController()
-        void this.#follow(this.#following.signal)
+        const { signal } = this.#following
+        const { journal, inboxes } = this.#host.layout
+        void this.#watch(journal, signal, (changes) => this.#follow(changes))
+        void this.#watch(`${inboxes}${this.writer}/`, signal, (changes) => this.#receive(changes))
       }
       return this.#reload()
     })
@@ -58,7 +65,7 @@ export class Journal {
 
   /** Resolves once the head differs from `head`, after the timeout, or when the signal aborts. */
   async changedFrom(head: Head, timeoutMs: number, signal?: AbortSignal): Promise<void> {
-    if (head === this.head) await pause(timeoutMs, signal, this.#waiters)
+    if (head === this.head) await this.#host.pause(timeoutMs, signal, this.#waiters)
   }
 
   /** Catches up with every entry that was appended before the call. */
@@ -121,6 +128,8 @@ export class Journal {
   }
 
   #apply(encoded: Encoded, key: string, revision: number): void {
+    const { previousId } = encoded.entry
+    invariant(previousId === this.head.id, 'an entry does not follow the head', { key, previousId })
     this.view.apply(encoded, key, revision)
     this.appendedMs = this.#host.clock.monotonicMs()
     this.#advance({ ...headOf(encoded.entry), revision })
@@ -158,20 +167,34 @@ export class Journal {
     this.#advance(head)
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
-    const { handle, layout } = this.#host
+  async #follow(changes: AsyncIterable<Change>): Promise<void> {
+    await this.#reload()
+    for await (const change of changes) {
+      if (this.#loading !== undefined) await this.#loading
+      if (!this.#maybeTake(change)) await this.sync()
+    }
+  }
+
+  async #receive(changes: AsyncIterable<Change>): Promise<void> {
+    for await (const change of changes) {
+      this.#onRequest(change.key, change.type === 'put' ? change.entry.value : undefined)
+    }
+  }
+
+  async #watch(
+    prefix: string,
+    signal: AbortSignal,
+    read: (changes: AsyncIterable<Change>) => Promise<void>,
+  ): Promise<void> {
+    const { handle } = this.#host
     while (!signal.aborted && !handle.isClosing) {
       try {
-        await using changes = handle.cluster.watch({ prefix: layout.journal, signal })
-        await this.#reload()
-        for await (const change of changes) {
-          if (this.#loading !== undefined) await this.#loading
-          if (!this.#maybeTake(change)) await this.sync()
-        }
+        await using changes = handle.cluster.watch({ prefix, signal })
+        await read(changes)
       } catch (error) {
         if (!signal.aborted) this.#host.report('watch its journal', error)
       }
-      await pause(REWATCH_MS, signal)
+      await this.#host.pause(REWATCH_MS, signal)
     }
   }
 
@@ -198,6 +221,6 @@ export class Journal {
   }
 }
 
-function headOf({ format, position, id, writer }: Head): Head {
-  return { format, position, id, writer }
+function headOf({ format, position, id, writer, hasInbox }: Head): Head {
+  return { format, position, id, writer, hasInbox }
 }

@@ -4,13 +4,15 @@
 //   journal/entry/POSITION  the rows that one batch wrote
 //   journal/head            the position and ID of the last entry
 //   journal/checkpoint      the position of the last checkpoint that was begun
-//   journal/request/WRITER  calls that a program asks the last writer to run
+//   journal/request/WRITER  calls that a program asks the last writer to run, if that has no inbox
 //   journal/turn/WRITER     the milliseconds for which a program asks the others not to append
 //   journal/reserve/N       says that reserve/N exists, which is too large to send to every program
+//   inbox/SERVER/WRITER     calls that a program asks SERVER to run, which no other program receives
 //   client/ID               the name of a running Worker or QueueEvents
 
 import { Buffer } from 'node:buffer'
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
+import { invariant } from '../../../../../../lib/assert.ts'
 import { RaftbaseError } from '../../../../../../lib/errors.ts'
 import type { Write } from './draft.ts'
 
@@ -19,12 +21,15 @@ export const FORMAT = 1
 /** A checkpoint gives the rows of this table a time to live. */
 export const RECEIPTS = 'receipt'
 export const RECEIPT_TTL_SECONDS = 600
+export const QUEUES = 'queue'
 
 /** A value of this size fits the default of -max-request-bytes. */
 export const VALUE_BYTES_MAX = 1400 * 1024
 const ENTRY_BYTES_MAX = 16 * 1024 * 1024
-const COMPRESS_FROM_BYTES = 4096
+export const COMPRESS_FROM_BYTES = 4096
 const COMPRESSED = 0
+/** A row's key counts about this much against the quota, beyond the row's bytes in the journal. */
+export const KEY_BYTES = 288
 
 export interface Head {
   readonly format: number
@@ -32,15 +37,25 @@ export interface Head {
   /** Tells this entry from other attempts at its position, also after a restore. */
   readonly id: string
   readonly writer: string
+  /** Programs of release 0.5.0 watch no inbox. */
+  readonly hasInbox?: true | undefined
 }
 
 export interface JournalEntry extends Head {
   readonly previousId: string
-  readonly writes: readonly Write[]
+}
+
+/** An entry's writes to one section. They are text until somebody needs them. */
+export interface Line {
+  readonly section: string
+  readonly writes: readonly Write[] | string
+  readonly length: number
 }
 
 export interface Encoded {
   readonly entry: JournalEntry
+  readonly lines: readonly Line[]
+  readonly writeCount: number
   readonly value: Uint8Array
   /** The size before compression. */
   readonly bytes: number
@@ -60,29 +75,62 @@ export function layoutOf(name: string) {
     requests: `${journal}request/`,
     turns: `${journal}turn/`,
     reserveMarkers: `${journal}reserve/`,
+    inboxes: `${root}inbox/`,
     reserve: `${root}reserve/`,
     rows: `${root}row/`,
     clients: `${root}client/`,
   }
 }
 
-/** Throws REQUEST_TOO_LARGE unless the entry fits a request, and later each of its rows does. */
-export function encodeEntry(entry: JournalEntry): Encoded {
-  const json = Buffer.from(JSON.stringify(entry))
+/** A section is a table, or one row of the two tables from which every program needs a few rows. */
+export function sectionOf(table: string, key: string | undefined): string {
+  if (table !== RECEIPTS && table !== QUEUES) return table
+  invariant(key !== undefined, 'a table of single rows is scanned', { table })
+  return `${table}/${key}`
+}
+
+export function tableOf(section: string): string {
+  return [RECEIPTS, QUEUES].find((table) => section.startsWith(`${table}/`)) ?? section
+}
+
+const WRITES_START = ',"writes":[\n'
+const LINE_END = ',\n'
+const WRITES_END = ']}'
+
+/**
+ * Throws REQUEST_TOO_LARGE unless the entry fits a request, and later each of its rows does. The entry
+ * is one JSON object with a line for each section, so that a reader can parse any of them alone:
+ *
+ *     {"position":7,…,"writeCount":3,"sections":["wait/q","queue/q"],"writes":[
+ *     ["wait/q","a0a1","1",1],["wait/q","a0a2","2",1],
+ *     ["queue","q",{…},0]]}
+ */
+export function encodeEntry(entry: JournalEntry, writes: readonly Write[]): Encoded {
+  const groups = [...bySection(writes)]
+  const texts = groups.map(([, group]) => JSON.stringify(group).slice(1, -1))
+  const lines = groups.map(([section, group], i) => ({
+    section,
+    writes: group,
+    length: texts[i]!.length,
+  }))
+  const writeCount = writes.length
+  const header = JSON.stringify({ ...entry, writeCount, sections: groups.map(([name]) => name) })
+  const json = Buffer.from(header.slice(0, -1) + WRITES_START + texts.join(LINE_END) + WRITES_END)
   const bytes = json.length
-  if (bytes < COMPRESS_FROM_BYTES) return { entry, value: json, bytes }
+  if (bytes < COMPRESS_FROM_BYTES) return { entry, lines, writeCount, value: json, bytes }
   const isOversized = (write: Write): boolean =>
     Buffer.byteLength(JSON.stringify(write)) > VALUE_BYTES_MAX
-  if (bytes <= VALUE_BYTES_MAX || (bytes <= ENTRY_BYTES_MAX && !entry.writes.some(isOversized))) {
+  if (bytes <= VALUE_BYTES_MAX || (bytes <= ENTRY_BYTES_MAX && !writes.some(isOversized))) {
     const value = Buffer.concat([Buffer.of(COMPRESSED), deflateRawSync(json, { level: 1 })])
-    if (value.length <= VALUE_BYTES_MAX) return { entry, value, bytes }
+    if (value.length <= VALUE_BYTES_MAX) return { entry, lines, writeCount, value, bytes }
   }
   throw tooLarge(bytes)
 }
 
+/** Escaping can double a text, and a result is also copied into an event and to the job's parent. */
 export function tooLarge(bytes: number): RaftbaseError {
   const message =
-    "the call is too large: a job's data or result may take 1,400 KiB, and so may a whole flow after compression; store large data elsewhere, or split the flow"
+    "the call is too large: keep a job's result within 450 KiB of JSON, its data within 650 KiB, and a whole flow within 1,400 KiB after compression; store large data elsewhere, or split the flow"
   return new RaftbaseError('REQUEST_TOO_LARGE', message, { details: { bytes } })
 }
 
@@ -91,7 +139,33 @@ export function decodeEntry(value: Uint8Array): Encoded {
     value[0] === COMPRESSED
       ? inflateRawSync(value.subarray(1), { maxOutputLength: ENTRY_BYTES_MAX })
       : Buffer.from(value)
-  return { entry: decodeHead(json.toString()) as JournalEntry, value, bytes: json.length }
+  const [text, bytes] = [json.toString(), json.length]
+  const start = text.indexOf('\n') + 1
+  if (start === 0) {
+    // Release 0.5.0 writes one line.
+    const { writes, ...entry } = decodeHead(text) as JournalEntry & { writes: Write[] }
+    const lines = Array.from(bySection(writes), ([section, group]) => {
+      return { section, writes: group, length: Math.ceil((bytes * group.length) / writes.length) }
+    })
+    return { entry, lines, writeCount: writes.length, value, bytes }
+  }
+  const entry = decodeHead(text.slice(0, start) + WRITES_END) as JournalEntry & {
+    writeCount: number
+    sections: string[]
+  }
+  const lines = text
+    .slice(start, -WRITES_END.length)
+    .split('\n')
+    .map((line, i) => ({
+      section: entry.sections[i]!,
+      writes: line.endsWith(',') ? line.slice(0, -1) : line,
+      length: line.length,
+    }))
+  return { entry, lines, writeCount: entry.writeCount, value, bytes }
+}
+
+function bySection(writes: readonly Write[]): Map<string, Write[]> {
+  return Map.groupBy(writes, (write) => sectionOf(write[0], write[1]))
 }
 
 export function decodeHead(json: string): Head {

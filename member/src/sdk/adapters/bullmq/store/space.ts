@@ -5,20 +5,21 @@
 import type { TimerHandle } from '../../../../../../lib/clock.ts'
 import type { KeyWrite, Written } from '../../../index.ts'
 import { writeCheckpoint } from './checkpoint.ts'
-import { after, codeOf, type Host, pause } from './host.ts'
+import { Headroom } from './headroom.ts'
+import { codeOf, type Host } from './host.ts'
 import type { Journal } from './journal.ts'
-import type { Encoded } from './layout.ts'
+import { type Encoded, KEY_BYTES } from './layout.ts'
 
 /** The effects of calls on the store's size. A store that fills up refuses the highest first. */
-export const GROWTH = { removes: 0, works: 1, adds: 2 } as const
+export const GROWTH = { removes: 0, works: 1, stores: 2, adds: 3 } as const
+/** Calls of these kinds may fill the store up to this part of its quota. */
+const QUOTA_PARTS: Partial<Record<number, number>> = { [GROWTH.stores]: 0.9, [GROWTH.adds]: 0.8 }
 
 const PIECE_BYTES = 128 * 1024
 const PIECES = { works: 2, adds: 8, perWrite: 9, keptMax: 64 }
-/** A row's key counts about this much against the quota, beyond the row's bytes in the journal. */
-const KEY_BYTES = 288
-const CHECKPOINT_AT = { bytes: 1024 * 1024, entries: 240, quietMs: 2000 }
+const CHECKPOINT_AT = { bytes: 1024 * 1024, entries: 240, writes: 8000, quietMs: 2000 }
 /** Appends wait for a checkpoint at these multiples of CHECKPOINT_AT. */
-const FILL_MAX = { usually: 3, onReserve: 1 / 16 }
+const FILL_MAX = { usually: 3, inBulk: 1.5, onReserve: 1 / 16 }
 /** Another program's checkpoint is taken over if it makes no step for this long. */
 const TAKEOVER_MS = 1000
 const POLL_MS = 10
@@ -26,26 +27,37 @@ const POLL_MS = 10
 export class Space {
   readonly #host: Host
   readonly #journal: Journal
+  readonly #headroom: Headroom
   #running: Promise<void> | undefined
   #quiet: TimerHandle | undefined
 
   constructor(host: Host, journal: Journal) {
     this.#host = host
     this.#journal = journal
+    this.#headroom = new Headroom(host, journal.view)
+  }
+
+  /** True while bulk work should wait for a checkpoint, so that other work will not have to. */
+  get isCongested(): boolean {
+    return this.#fill >= FILL_MAX.inBulk && (this.#running !== undefined || this.#isTaken)
   }
 
   /** Runs `append` once the journal and the reserve allow it. Rejects with NO_SPACE if they cannot. */
   async admit(growth: number, encoded: Encoded, append: () => Promise<boolean>): Promise<boolean> {
-    const checkpoint = (): Promise<void> =>
-      this.checkpoint().catch((error: unknown) => {
+    const checkpoint = (fillMax?: number): Promise<void> =>
+      this.checkpoint(fillMax).catch((error: unknown) => {
         // A removal may be the only way to make the checkpoint fit.
         if (growth !== GROWTH.removes || codeOf(error) !== 'NO_SPACE') throw error
       })
-    const isOnReserve = this.#journal.reserve.size < PIECES.adds
-    if (this.#fill >= FILL_MAX[isOnReserve ? 'onReserve' : 'usually']) await checkpoint()
+    const { reserve, view } = this.#journal
+    await checkpoint(FILL_MAX[reserve.size < PIECES.adds ? 'onReserve' : 'usually'])
+    const part = QUOTA_PARTS[growth]
     for (let isFirst = true; ; isFirst = false) {
-      const pieces = this.#piecesFor(growth, encoded)
+      const owedBytes = view.owedBytes + encoded.bytes + encoded.writeCount * KEY_BYTES
+      const pieces = piecesFor(growth, owedBytes)
+      const bytes = owedBytes + Math.max(0, pieces - reserve.size) * PIECE_BYTES
       try {
+        if (part !== undefined) await this.#headroom.check({ part, bytes })
         await this.#refill(pieces)
         const isAppended = await append()
         if (isAppended) this.#schedule()
@@ -58,11 +70,11 @@ export class Space {
     }
   }
 
-  /** Resolves once a checkpoint of any program has covered the entries that exist now. */
-  async checkpoint(): Promise<void> {
+  /** Resolves once a checkpoint of any program has covered the present entries, or enough of them. */
+  async checkpoint(fillMax = 0): Promise<void> {
     const { view, head } = this.#journal
-    while ((view.entries[0]?.position ?? Infinity) <= head.position) {
-      await (this.#running ?? (this.#isTaken ? pause(POLL_MS) : this.#start()))
+    while ((view.entries[0]?.position ?? Infinity) <= head.position && this.#fill >= fillMax) {
+      await (this.#running ?? (this.#isTaken ? this.#host.pause(POLL_MS) : this.#start()))
     }
   }
 
@@ -73,8 +85,12 @@ export class Space {
   }
 
   get #fill(): number {
-    const { entries, entryBytes } = this.#journal.view
-    return Math.max(entryBytes / CHECKPOINT_AT.bytes, entries.length / CHECKPOINT_AT.entries)
+    const { entries, entryBytes, writeCount } = this.#journal.view
+    return Math.max(
+      entryBytes / CHECKPOINT_AT.bytes,
+      entries.length / CHECKPOINT_AT.entries,
+      writeCount / CHECKPOINT_AT.writes,
+    )
   }
 
   get #isTaken(): boolean {
@@ -88,7 +104,7 @@ export class Space {
       this.#start().catch((error: unknown) => this.#host.report('write a checkpoint', error))
     }
     this.#quiet?.cancel()
-    this.#quiet = after(CHECKPOINT_AT.quietMs, start)
+    this.#quiet = this.#host.after(CHECKPOINT_AT.quietMs, start)
     if (this.#fill >= 1) start()
   }
 
@@ -116,7 +132,7 @@ export class Space {
     const { kv, call } = this.#host
     const { view } = this.#journal
     const key = view.entries.at(-1)?.key
-    await pause(POLL_MS)
+    await this.#host.pause(POLL_MS)
     if (key !== undefined && (await kv.get(key, call)).value === undefined) view.truncate(key)
   }
 
@@ -128,14 +144,6 @@ export class Space {
         if (codeOf(error) !== 'NO_SPACE' || !(await this.#maybeRelease(0))) throw error
       }
     }
-  }
-
-  /** An entry is accepted only if the reserve also covers the keys that the next checkpoint adds. */
-  #piecesFor(growth: number, { entry, bytes }: Encoded): number {
-    if (growth === GROWTH.removes) return 0
-    const { entryBytes, presentCount } = this.#journal.view
-    const owedBytes = entryBytes + bytes + (presentCount + entry.writes.length) * KEY_BYTES
-    return PIECES[growth === GROWTH.adds ? 'adds' : 'works'] + Math.ceil(owedBytes / PIECE_BYTES)
   }
 
   async #refill(count: number): Promise<void> {
@@ -167,4 +175,10 @@ export class Space {
     reserve.delete(piece)
     return true
   }
+}
+
+/** An entry is accepted only if the reserve also covers the keys that the next checkpoint adds. */
+function piecesFor(growth: number, owedBytes: number): number {
+  if (growth === GROWTH.removes) return 0
+  return PIECES[growth === GROWTH.adds ? 'adds' : 'works'] + Math.ceil(owedBytes / PIECE_BYTES)
 }

@@ -2,27 +2,25 @@
 // and queries in batches, and retries them through outages. Nothing in this folder knows of jobs.
 // docs/decisions/queues.md gives the reasons for the design.
 
+import { Backoff } from '../../../../../../lib/backoff.ts'
 import type { Command, Outcome, Rules } from './batch.ts'
-import { Calls } from './calls.ts'
+import type { Calls, Origin } from './calls.ts'
 import type { Draft } from './draft.ts'
-import { endOfTurn, type Host, pause } from './host.ts'
+import type { Host } from './host.ts'
 import { Journal } from './journal.ts'
+import { Reader } from './reader.ts'
 import { Space } from './space.ts'
 import { Writer } from './writer.ts'
 
-const BATCH_QUERIES_MAX = 1000
-/** A query that outgrows the cache loads in every run, and then accepts rows of different ages. */
-const QUERY_RUNS_MAX = 3
-const RETRY_MS = 50
-
-type Query = (draft: Draft) => unknown
+const RETRY = { baseMs: 50, maxMs: 200 }
 
 export class Store {
   readonly host: Host
   readonly #journal: Journal
   readonly #space: Space
   readonly #writer: Writer
-  readonly #queries: Calls<Query, unknown>
+  readonly #reader: Reader
+  readonly #rules: Rules
   #userCount = 0
   #isRunning = false
 
@@ -34,11 +32,12 @@ export class Store {
     })
     this.#space = new Space(host, this.#journal)
     this.#writer = new Writer({ host, rules, journal: this.#journal, space: this.#space })
-    this.#queries = new Calls(host)
+    this.#reader = new Reader(host, this.#journal, () => void this.#run())
+    this.#rules = rules
   }
 
-  get contentionCount(): number {
-    return this.#writer.contentionCount
+  get handoverMs(): number {
+    return this.#writer.handoverMs
   }
 
   /** The store follows the journal as long as it has a user or a call. */
@@ -51,16 +50,16 @@ export class Store {
     await this.#maybeClose()
   }
 
-  /** Applies the command at most once. With `patience`, its timeout begins when that aborts. */
-  execute(command: Command, patience?: AbortSignal): Promise<Outcome> {
-    const outcome = this.#writer.calls.add(command, patience)
+  /** Applies the command at most once. */
+  execute(command: Command, origin?: Origin): Promise<Outcome> {
+    const outcome = this.#writer.calls.add(command, origin, this.#rules.weightOf(command))
     void this.#run()
     return outcome
   }
 
   /** Reads rows that are at least as new as every command that has ended. */
-  query<T>(read: (draft: Draft) => T, patience?: AbortSignal): Promise<T> {
-    const result = this.#queries.add(read, patience)
+  query<T>(read: (draft: Draft) => T, origin?: Origin): Promise<T> {
+    const result = this.#reader.calls.add({ read }, origin)
     void this.#run()
     return result as Promise<T>
   }
@@ -96,7 +95,7 @@ export class Store {
         await journal.changedFrom(head, Math.min(result, leftMs), signal)
       } catch (error) {
         if (!this.host.isTransient(error)) throw error
-        await pause(RETRY_MS, signal)
+        await this.host.pause(RETRY.maxMs, signal)
       }
     }
     return undefined
@@ -112,58 +111,44 @@ export class Store {
   async #run(): Promise<void> {
     if (this.#isRunning) return
     this.#isRunning = true
+    const backoff = new Backoff({ ...RETRY, prng: this.host.prng })
     let hasFailed = false
-    while (this.#writer.hasWork || this.#queries.size > 0) {
+    do {
       // The callers that the last batch has resumed join the next one.
-      await endOfTurn()
+      await this.host.endOfTurn()
       try {
-        await this.#journal.open()
-        // A read finds the end of an outage without putting further commands in doubt.
-        if (hasFailed) await this.#journal.sync()
-        await this.#step()
+        if (this.#hasWork) await this.#step(hasFailed)
         hasFailed = false
+        backoff.reset()
       } catch (error) {
         hasFailed = true
         this.#writer.dropRequests()
         this.#fail(this.#writer.calls, error)
-        this.#fail(this.#queries, error)
-        await pause(RETRY_MS)
+        this.#fail(this.#reader.calls, error)
+        await this.host.pause(backoff.nextMs())
       }
       this.#writer.releaseUnusedTurn()
-    }
+    } while (this.#hasWork)
     this.#isRunning = false
-    await this.#maybeClose()
+    if (this.#reader.calls.size === 0) await this.#maybeClose()
   }
 
-  async #step(): Promise<void> {
-    const queries = this.#queries.oldest(BATCH_QUERIES_MAX)
+  get #hasWork(): boolean {
+    return this.#writer.hasWork || this.#reader.nextRound().length > 0
+  }
+
+  async #step(hasFailed: boolean): Promise<void> {
+    await this.#journal.open()
+    // A read finds the end of an outage without putting further commands in doubt.
+    if (hasFailed) await this.#journal.sync()
+    const queries = this.#reader.nextRound()
     if (this.#writer.hasWork) await this.#writer.step()
-    if (queries.length === 0) return
-    const results = await this.#readAll(queries.map(({ input }) => input))
-    for (const [i, each] of results.entries()) {
-      if (each.status === 'fulfilled') this.#queries.resolve(queries[i]!.number, each.value.result)
-      else if (this.host.isTransient(each.reason)) throw each.reason
-      else this.#queries.reject(queries[i]!, each.reason)
-    }
-  }
-
-  /** Loaded rows may be ahead of the others, so the queries run again if the journal has moved. */
-  async #readAll(queries: readonly Query[]) {
-    const journal = this.#journal
-    await journal.sync()
-    for (let run = 1; ; run++) {
-      const { head, view } = journal
-      const { loadCount } = view
-      const results = await Promise.allSettled(queries.map((query) => view.evaluate(query)))
-      if (loadCount === view.loadCount || run === QUERY_RUNS_MAX) return results
-      await journal.sync()
-      if (head === journal.head) return results
-    }
+    if (queries.length > 0) await this.#reader.start(queries)
   }
 
   #fail<Input, Output>(calls: Calls<Input, Output>, error: unknown): void {
     if (this.host.isTransient(error)) calls.obstacle = error
-    else for (const call of calls.oldest(Infinity)) calls.reject(call, error)
+    else calls.rejectAll(error)
   }
 
   async #maybeClose(): Promise<void> {

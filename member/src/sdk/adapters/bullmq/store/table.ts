@@ -1,6 +1,8 @@
 // The part of one table that a program has in memory: single rows, and all rows at either end.
 // Keys are printable ASCII, so that JavaScript and the cluster sort them alike.
 
+import { SortedKeys } from './sorted-keys.ts'
+
 export type Row<T = unknown> = readonly [key: string, value: T]
 
 /** This sorts after every key. */
@@ -9,6 +11,10 @@ const END = '\x7f'
 export interface Scan {
   readonly limit: number
   readonly reverse?: boolean | undefined
+  /** The scan skips this many rows. */
+  readonly offset?: number | undefined
+  /** A forward scan begins after this key. */
+  readonly after?: string | undefined
 }
 
 export class Table {
@@ -16,10 +22,12 @@ export class Table {
   /** A row that is known to be absent is null. */
   readonly #rows = new Map<string, unknown>()
   /** The keys of the present rows. Only a table that has been scanned keeps them. */
-  #sorted: string[] | undefined
+  #sorted: SortedKeys | undefined
   /** Every row up to `head` is in memory, and so is every row from `tail` on. */
   head = ''
   tail = END
+  /** The number of the view's last load into this table. */
+  lastLoad = 0
 
   constructor(name: string) {
     this.name = name
@@ -36,14 +44,11 @@ export class Table {
   }
 
   set(key: string, value: unknown): void {
+    if (this.#sorted !== undefined && isPresent(value) !== isPresent(this.#rows.get(key))) {
+      this.#sorted[isPresent(value) ? 'add' : 'delete'](key)
+    }
     if (value === undefined) this.#rows.delete(key)
     else this.#rows.set(key, value)
-    if (this.#sorted === undefined) return
-    const index = this.#indexOf(key)
-    const isPresent = value !== undefined && value !== null
-    if (isPresent === (this.#sorted[index] === key)) return
-    if (isPresent) this.#sorted.splice(index, 0, key)
-    else this.#sorted.splice(index, 1)
   }
 
   /** Adds a row from the checkpoint, unless the journal has a newer value. */
@@ -57,38 +62,37 @@ export class Table {
     else if (end === 'head' ? key > this.head : key < this.tail) this[end] = key
   }
 
-  /** Returns the rows at one end, as far as they are in memory. */
-  scan({ limit, reverse = false }: Scan): Row[] {
-    const keys = this.#keys
-    const rows: Row[] = []
-    for (let i = 0; i < limit && i < keys.length; i++) {
-      const key = keys[reverse ? keys.length - 1 - i : i]!
-      if (!this.isComplete && (reverse ? key < this.tail : key > this.head)) break
-      rows.push([key, this.#rows.get(key)])
+  /** Returns the rows as far as they are in memory, and the number that must be loaded for the rest. */
+  scan({ limit, reverse = false, offset = 0, after }: Scan): { rows: Row[]; missingCount: number } {
+    this.#sorted ??= new SortedKeys(
+      [...this.#rows.keys()].filter((key) => this.#rows.get(key) !== null),
+    )
+    const sorted = this.#sorted
+    const { size } = sorted
+    let knownCount = size
+    if (!this.isComplete) {
+      knownCount = reverse
+        ? size - sorted.countBefore(this.tail)
+        : sorted.countBefore(`${this.head}\0`)
     }
-    return rows
-  }
-
-  get #keys(): readonly string[] {
-    this.#sorted ??= [...this.#rows.keys()].filter((key) => this.#rows.get(key) !== null).toSorted()
-    return this.#sorted
+    const low = offset + (after === undefined ? 0 : sorted.countBefore(`${after}\0`))
+    const high = Math.min(low + limit, knownCount)
+    const keys = reverse
+      ? sorted.slice(size - high, size - low).toReversed()
+      : sorted.slice(low, high)
+    return {
+      rows: keys.map((key) => [key, this.#rows.get(key)]),
+      missingCount: this.isComplete ? 0 : low + limit - high,
+    }
   }
 
   #covers(key: string): boolean {
     return (this.head !== '' && key <= this.head) || key >= this.tail
   }
+}
 
-  /** Counts the present keys that sort before `key`. */
-  #indexOf(key: string): number {
-    const keys = this.#keys
-    let [low, high] = [0, keys.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (keys[middle]! < key) low = middle + 1
-      else high = middle
-    }
-    return low
-  }
+function isPresent(value: unknown): boolean {
+  return value !== undefined && value !== null
 }
 
 /** Encodes any text as a part of a key. */

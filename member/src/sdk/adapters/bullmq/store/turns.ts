@@ -2,7 +2,7 @@
 // Its program claims a turn, and the others hold back until it is done or its time is over. Turns only
 // give fairness: the compare-and-swap of an append keeps the journal correct.
 
-import { codeOf, type Host, pause } from './host.ts'
+import { codeOf, type Host } from './host.ts'
 
 const LOSSES_MAX = 3
 /** A turn is this much longer for each loss. */
@@ -47,7 +47,7 @@ export class Turns {
         const [nowMs, endMs] = [clock.monotonicMs(), this.#claims.get(writer)!]
         if (nowMs >= endMs) this.#claims.delete(writer)
         else if (nowMs >= limitMs) return
-        else await pause(Math.min(endMs, limitMs) - nowMs, undefined, this.#waiters)
+        else await this.#host.pause(Math.min(endMs, limitMs) - nowMs, undefined, this.#waiters)
       }
     }
   }

@@ -2,7 +2,7 @@
 // for the head does not race again: it asks the winner to run its commands with the next batch. If
 // that takes too long, it appends them itself, so no program depends on another.
 
-import { randomId } from '../../../../../../lib/prng.ts'
+import { invariant } from '../../../../../../lib/assert.ts'
 import {
   Batch,
   type Command,
@@ -21,20 +21,27 @@ import { encodeEntry, FORMAT } from './layout.ts'
 import { GROWTH, type Space } from './space.ts'
 import { Turns } from './turns.ts'
 
-const BATCH_COMMANDS_MAX = 512
+const BATCH_COMMANDS_MAX = 400
+/** A lane of this weight is bulk work. It waits for a congested journal, but only for so long. */
+const BULK = { weight: 100, waitMsMax: 1000, pollMs: 5 }
+/** The event loop gets a turn before this many writes are encoded. */
+const LARGE_ENTRY_WRITES = 1000
 /** A larger batch is halved, unless it is a single command. */
 const BATCH_BYTES_MAX = 2 * 1024 * 1024
 const REQUEST_LENGTH_MAX = 400 * 1024
 /** This is far below the life of a receipt, which must outlast the request that it covers. */
 const REQUEST_TTL_SECONDS = 30
 /** A program waits this long for the last writer to run its request, or longer if writes are slow. */
-const HANDOVER = { msMin: 100, msMax: 1000, writes: 5 }
+const HANDOVER = { msMin: 100, msMax: 1000, writes: 5, memoryMs: 1000 }
+/** The wait begins again with this many entries, because the request may be next. */
+const HANDOVER_RENEWALS = 3
 
 interface Plan {
   readonly base: StoredHead
   readonly id: string
   readonly growth: number
   readonly outcomes: Numbered<Outcome>
+  readonly unserved: readonly Request[]
   /** An earlier attempt has taken effect, so nothing was run. */
   readonly receipt?: Receipt
 }
@@ -48,28 +55,38 @@ interface Parts {
 
 export class Writer {
   readonly calls: Calls<Command, Outcome>
-  /** Counts the batches that met another program's. */
-  contentionCount = 0
   readonly #parts: Parts
-  readonly #id = randomId()
+  readonly #id: string
   readonly #turns: Turns
   /** The last request of each other program, as JSON. */
   readonly #requests = new Map<string, string>()
+  /** The requests for which the last batch had no time. */
+  #unserved: readonly Request[] = []
   /** The appends since the last outcome, by ID. Even a refused one may be a proxy's second copy. */
   readonly #attempts = new Map<string, Plan>()
   #planCount = 0
   #commandsMax = BATCH_COMMANDS_MAX
   #isContended = false
-  #handoverMs = HANDOVER.msMin
+  /** The wait that the slowest of the recent writes and requests calls for. */
+  #slow = { waitMs: 0, untilMs: -Infinity }
+  #lastWaitMs = HANDOVER.msMin
+  #bulkAdmittedMs = -Infinity
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#id = parts.journal.writer
     this.#turns = new Turns(parts.host, this.#id)
-    this.calls = new Calls(parts.host)
+    this.calls = new Calls(parts.host, BATCH_COMMANDS_MAX)
+  }
+
+  /** The time after which a program that has not acted is passed over. */
+  get handoverMs(): number {
+    const isSlow = this.#parts.host.clock.monotonicMs() < this.#slow.untilMs
+    return Math.max(isSlow ? this.#slow.waitMs : 0, this.#lastWaitMs)
   }
 
   get hasWork(): boolean {
-    return this.calls.size > 0 || (this.#requests.size > 0 && this.#isLastWriter)
+    return this.calls.size > 0 || this.#mustServe
   }
 
   noteRequest(key: string, json: string | undefined): void {
@@ -81,15 +98,19 @@ export class Writer {
 
   /** The programs that made the requests run them themselves. */
   dropRequests(): void {
+    this.#unserved = []
     this.#requests.clear()
   }
 
   /** Makes one attempt at the oldest commands. Those that get no outcome remain. */
   async step(): Promise<void> {
-    if (this.#isContended) this.contentionCount++
+    const { host, journal } = this.#parts
+    this.#admit()
+    if (this.calls.oldest(1).length === 0 && !this.#mustServe) return host.pause(BULK.pollMs)
     if (this.#isContended) this.#isContended = await this.#maybeDelegate()
     if (this.#isContended) return
     await this.#turns.wait()
+    await journal.view.readAll()
     const calls = this.calls.oldest(this.#commandsMax)
     const requests = this.#takeRequests()
     try {
@@ -110,27 +131,46 @@ export class Writer {
     return this.#parts.journal.head.writer === this.#id
   }
 
+  get #mustServe(): boolean {
+    return this.#requests.size + this.#unserved.length > 0 && this.#isLastWriter
+  }
+
+  #admit(): void {
+    const { host, space } = this.#parts
+    const nowMs = host.clock.monotonicMs()
+    const waitMsMax = Math.min(BULK.waitMsMax, host.timeoutMs / 4)
+    const holdsBulk = space.isCongested && nowMs - this.#bulkAdmittedMs < waitMsMax
+    if (!holdsBulk) this.#bulkAdmittedMs = nowMs
+    this.calls.admit(holdsBulk ? BULK.weight : Infinity)
+  }
+
   #takeRequests(): Request[] {
-    const requests = [...this.#requests.values()]
-    this.#requests.clear()
-    return requests
-      .map((json) => JSON.parse(json) as Request)
-      .filter(({ version }) => version === this.#parts.rules.version)
+    const requests = [
+      ...this.#unserved.filter(({ writer }) => !this.#requests.has(writer)),
+      ...Array.from(this.#requests.values(), (json) => JSON.parse(json) as Request),
+    ]
+    this.dropRequests()
+    return requests.filter(({ version }) => version === this.#parts.rules.version)
   }
 
   async #commit(
     calls: readonly Call<Command, Outcome>[],
     requests: readonly Request[],
   ): Promise<void> {
-    const { journal } = this.#parts
+    const { host, journal } = this.#parts
     let growthMax: number = GROWTH.adds
-    let syncedLoadCount: number | undefined
+    let syncedLoadCount = -1
     for (;;) {
       const limit = growthMax
-      const { result: plan, writes } = await journal.view.evaluate((draft) =>
+      const {
+        result: plan,
+        writes,
+        lastLoad,
+      } = await journal.view.evaluate((draft) =>
         this.#plan(draft, { calls, requests, growthMax: limit }),
       )
-      if (plan.receipt !== undefined) return this.#redeem(plan.receipt)
+      if (plan.receipt !== undefined) return this.#settleFromReceipt(plan.receipt)
+      if (writes.length > LARGE_ENTRY_WRITES) await host.endOfTurn()
       if (writes.length > 0) {
         try {
           return await this.#append(plan, writes, calls)
@@ -143,10 +183,11 @@ export class Writer {
         }
       }
       // No append confirms these outcomes, so the rows that they come from must be known as current.
-      if (plan.outcomes.length === 0 || syncedLoadCount === journal.view.loadCount)
+      if (plan.outcomes.length === 0 || lastLoad <= syncedLoadCount)
         return this.#settle(plan.outcomes)
       syncedLoadCount = journal.view.loadCount
       await journal.sync()
+      if (journal.head === plan.base) return this.#settle(plan.outcomes)
     }
   }
 
@@ -168,15 +209,15 @@ export class Writer {
     const isInDoubt = (commands[0]?.[0] ?? Infinity) <= this.calls.doubtfulThrough
     const wasSent = isInDoubt || this.#attempts.size > 0
     const receipt = wasSent ? receiptFor(draft, this.#id, commands) : undefined
-    if (receipt !== undefined) return { base, id, growth: 0, outcomes: [], receipt }
+    if (receipt !== undefined) return { base, id, growth: 0, outcomes: [], unserved: [], receipt }
     const batch = new Batch(draft, { rules, nowMs, growthMax: work.growthMax })
-    for (const request of work.requests) {
-      if (Math.abs(nowMs - request.sentMs) < REQUEST_TTL_SECONDS * 1000) batch.serve(request)
-    }
+    const unserved = batch.serve(
+      work.requests.filter(({ sentMs }) => Math.abs(nowMs - sentMs) < REQUEST_TTL_SECONDS * 1000),
+    )
     const outcomes = batch.run(commands)
     // The receipt also keeps a copy that is still on its way from taking effect.
-    if (isInDoubt || draft.savepoint > 0) batch.acknowledge(this.#id, commands, id)
-    return { base, id, growth: batch.growth, outcomes }
+    if (isInDoubt || draft.savepoint > 0) batch.acknowledge(this.#id, outcomes, id)
+    return { base, id, growth: batch.growth, outcomes, unserved }
   }
 
   async #append(
@@ -185,14 +226,17 @@ export class Writer {
     calls: readonly Call<Command, Outcome>[],
   ): Promise<void> {
     const { base, id, outcomes } = plan
-    const encoded = encodeEntry({
-      format: FORMAT,
-      position: base.position + 1,
-      id,
-      writer: this.#id,
-      previousId: base.id,
+    const encoded = encodeEntry(
+      {
+        format: FORMAT,
+        position: base.position + 1,
+        id,
+        writer: this.#id,
+        hasInbox: true,
+        previousId: base.id,
+      },
       writes,
-    })
+    )
     if (encoded.bytes > BATCH_BYTES_MAX && calls.length > 1) return this.#halve(calls)
     const isAppended = await this.#parts.space.admit(plan.growth, encoded, async () => {
       // A call that has timed out meanwhile was reported as not applied.
@@ -204,8 +248,8 @@ export class Writer {
     this.#isContended = !isAppended && !this.#turns.hasClaimed
     if (!isAppended) return
     this.#settle(outcomes)
-    if (2 * encoded.bytes < BATCH_BYTES_MAX)
-      this.#commandsMax = Math.min(2 * this.#commandsMax, BATCH_COMMANDS_MAX)
+    this.#unserved = plan.unserved
+    if (2 * encoded.bytes < BATCH_BYTES_MAX) this.#double()
   }
 
   /** Marks the calls as in doubt, unless `send` returns false or the cluster has refused it. */
@@ -217,8 +261,7 @@ export class Writer {
     let mayBeApplied = true
     try {
       mayBeApplied = await send()
-      const slowMs = HANDOVER.writes * (clock.monotonicMs() - startMs)
-      this.#handoverMs = Math.min(Math.max(slowMs, HANDOVER.msMin), HANDOVER.msMax)
+      this.#noteDuration(startMs)
       return mayBeApplied
     } catch (error) {
       mayBeApplied = ['OUTCOME_UNKNOWN', 'INTERNAL', undefined].includes(codeOf(error))
@@ -231,10 +274,11 @@ export class Writer {
   /** Returns true if another program has run the oldest commands. */
   async #maybeDelegate(): Promise<boolean> {
     const { host, journal, rules } = this.#parts
-    const { kv, layout, clock, call } = host
-    const isBusy = clock.monotonicMs() - journal.appendedMs < this.#handoverMs
+    const { clock } = host
+    const isBusy = clock.monotonicMs() - journal.appendedMs < this.handoverMs
     if (this.#isLastWriter || !isBusy || this.calls.size === 0) return false
-    const commands = numbered(this.calls.oldest(this.#commandsMax))
+    const calls = this.calls.oldest(this.#commandsMax)
+    const commands = numbered(calls)
     const json = JSON.stringify({
       writer: this.#id,
       version: rules.version,
@@ -243,24 +287,59 @@ export class Writer {
     } satisfies Request)
     if (json.length > REQUEST_LENGTH_MAX) return this.#maybeShorten(commands.length, json.length)
     try {
-      await this.#send(commands, async () => {
-        await kv.put(layout.requests + this.#id, json, { ttlSeconds: REQUEST_TTL_SECONDS, ...call })
-        return true
-      })
+      const startMs = clock.monotonicMs()
+      const hasRun = await this.#request(calls, json)
+      if (hasRun) this.#noteDuration(startMs)
+      if (hasRun && 2 * json.length < REQUEST_LENGTH_MAX) this.#double()
+      return hasRun
     } catch (error) {
       if (codeOf(error) === 'NO_SPACE') return false
       throw error
     }
-    for (const endMs = clock.monotonicMs() + this.#handoverMs; ; ) {
+  }
+
+  /** Sends the request to the last writer, and again if that changes. Returns true once it has run. */
+  async #request(calls: readonly Call<Command, Outcome>[], json: string): Promise<boolean> {
+    const commands = numbered(calls)
+    const { host, journal } = this.#parts
+    const { kv, layout, clock, call } = host
+    let sentKey: string | undefined
+    for (let round = 0, endMs = Infinity; ; round++) {
       const { head } = journal
+      const key = (head.hasInbox ? `${layout.inboxes}${head.writer}/` : layout.requests) + this.#id
       const { result } = await journal.view.evaluate((draft) =>
         receiptFor(draft, this.#id, commands),
       )
-      if (result !== undefined) this.#redeem(result)
-      const leftMs = endMs - clock.monotonicMs()
-      if (result !== undefined || leftMs <= 0) return result !== undefined
-      await journal.changedFrom(head, leftMs)
+      if (result !== undefined) {
+        this.#settleFromReceipt(result)
+        return true
+      }
+      if (round > HANDOVER_RENEWALS && clock.monotonicMs() >= endMs) break
+      if (key !== sentKey) {
+        // A call that has timed out meanwhile may have been reported as not applied.
+        if (!calls.every((each) => this.calls.has(each))) return false
+        await this.#send(commands, async () => {
+          await kv.put(key, json, { ttlSeconds: REQUEST_TTL_SECONDS, ...call })
+          return true
+        })
+      }
+      sentKey = key
+      if (round <= HANDOVER_RENEWALS) endMs = clock.monotonicMs() + this.handoverMs
+      await journal.changedFrom(head, endMs - clock.monotonicMs())
+      if (head === journal.head) break
     }
+    return false
+  }
+
+  #noteDuration(startMs: number): void {
+    const nowMs = this.#parts.host.clock.monotonicMs()
+    const waitMs = Math.min(HANDOVER.writes * (nowMs - startMs), HANDOVER.msMax)
+    if (waitMs >= this.handoverMs) this.#slow = { waitMs, untilMs: nowMs + HANDOVER.memoryMs }
+    this.#lastWaitMs = Math.max(waitMs, HANDOVER.msMin)
+  }
+
+  #double(): void {
+    this.#commandsMax = Math.min(2 * this.#commandsMax, BATCH_COMMANDS_MAX)
   }
 
   #halve({ length }: readonly unknown[]): void {
@@ -272,8 +351,10 @@ export class Writer {
     return count > 1
   }
 
-  #redeem({ outcomes }: Receipt): void {
-    this.#settle(typeof outcomes === 'string' ? this.#attempts.get(outcomes)!.outcomes : outcomes)
+  #settleFromReceipt({ outcomes }: Receipt): void {
+    const known = typeof outcomes === 'string' ? this.#attempts.get(outcomes)?.outcomes : outcomes
+    invariant(known !== undefined, 'a receipt names an attempt that was forgotten', { outcomes })
+    this.#settle(known)
   }
 
   #settle(outcomes: Numbered<Outcome>): void {
