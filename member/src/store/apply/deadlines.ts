@@ -1,11 +1,10 @@
 // Executes the operations that depend on an entry's time: touch, increment and expiry
 // (docs/decisions/storage.md#0077). Each returns its outcome, or the reason why nothing changed.
 
-import { Buffer } from 'node:buffer'
 import { invariant } from '../../../../lib/assert.ts'
 import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
 import type { KeyValue, Store } from '../mvcc/store.ts'
-import { addToCounter } from '../../wire/counter.ts'
+import { addToCounter, counterBytes } from '../../wire/counter.ts'
 import type { Fence, IncrementRequest, TouchRequest } from './operations.ts'
 import type { ApplyOutcome, ApplyRefusal } from './outcome.ts'
 
@@ -45,7 +44,7 @@ export function increment(
   // A counter that has a lease already expires with it.
   const firstDeadlineMs = ttlMs === 0 || lease !== '' ? 0 : timeMs + ttlMs
   const deadlineMs = found?.deadlineMs ?? firstDeadlineMs
-  const put = store.put({ key, value: Buffer.from(String(value)), lease, deadlineMs, disposable })
+  const put = store.put({ key, value: counterBytes(value), lease, deadlineMs, disposable })
   if (!put.ok) return put.reason
   return { type: 'increment', revision: put.revision, value, lease, deadlineMs, timeMs }
 }

@@ -47,18 +47,23 @@ export class DeadlineIndex {
   }
 
   add(deadlineMs: number, sequence: number): void {
-    if (this.#blocks.length === 0) this.#blocks.push(newBlock())
+    const last = this.#blocks.at(-1)
+    // With one time to live for all keys, each new deadline is the latest.
+    if (
+      last &&
+      last.count < BLOCK_ENTRIES &&
+      !isAfter(last, last.count - 1, deadlineMs, sequence)
+    ) {
+      return insert(last, last.count, deadlineMs, sequence)
+    }
+    if (last === undefined) this.#blocks.push(newBlock())
     let position = this.#positionOf(deadlineMs, sequence)
     if (this.#blocks[position]!.count === BLOCK_ENTRIES) {
       this.#split(position)
       position = this.#positionOf(deadlineMs, sequence)
     }
     const block = this.#blocks[position]!
-    const at = 2 * countThrough(block, deadlineMs, sequence)
-    block.pairs.copyWithin(at + 2, at, 2 * block.count)
-    block.pairs[at] = deadlineMs
-    block.pairs[at + 1] = sequence
-    block.count++
+    insert(block, countThrough(block, deadlineMs, sequence), deadlineMs, sequence)
   }
 
   /** The entry must exist. */
@@ -109,6 +114,14 @@ export class DeadlineIndex {
 
 function newBlock(): Block {
   return { pairs: new Float64Array(2 * BLOCK_ENTRIES), count: 0 }
+}
+
+function insert(block: Block, entry: number, deadlineMs: number, sequence: number): void {
+  const at = 2 * entry
+  if (entry < block.count) block.pairs.copyWithin(at + 2, at, 2 * block.count)
+  block.pairs[at] = deadlineMs
+  block.pairs[at + 1] = sequence
+  block.count++
 }
 
 function isAfter({ pairs }: Block, entry: number, deadlineMs: number, sequence: number): boolean {

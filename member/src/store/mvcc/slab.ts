@@ -365,6 +365,8 @@ export class Slab {
   #positionOf(at: number): number {
     let low = 0
     let high = this.count - 1
+    // A put sets the deadline of the newest record.
+    if (this.#offsets[high] === at) return high
     while (low < high) {
       const middle = (low + high) >>> 1
       if (this.#offsets[middle]! < at) low = middle + 1

@@ -81,8 +81,10 @@ export class Tracker {
   }
 
   #count(members: readonly Progress[], valueOf: (progress: Progress) => number): number {
+    // Setting an array's length is a call into the runtime, and 0 also frees its storage.
+    if (members.length === 0) return Infinity
     const values = this.#scratch
-    values.length = members.length
+    if (values.length !== members.length) values.length = members.length
     for (let i = 0; i < members.length; i++) values[i] = valueOf(members[i]!)
     return majorityValue(values)
   }

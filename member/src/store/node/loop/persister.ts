@@ -135,7 +135,8 @@ export class Persister {
         const batch = merge(taken.map((waiting) => waiting.part))
         if (batch !== undefined && !(await this.#save(batch))) break
         this.#writingSinceMs = undefined
-        const messages = taken.flatMap((waiting) => waiting.messages)
+        const messages =
+          taken.length === 1 ? taken[0]!.messages : taken.flatMap((waiting) => waiting.messages)
         this.#options.onPersisted(taken.at(-1)!.number, messages)
       }
     } catch (error) {
