@@ -7,6 +7,13 @@ import { formatMedians, formatRatio, markdownTable } from './format.ts'
 
 const TITLES = ['raftbase', 'Previous release', 'Durable Redis', 'Plain Redis']
 
+/** Each column has one cell for each figure, or none. */
+function body(columns: readonly (readonly string[])[], { isRate }: { isRate: boolean }) {
+  return Object.values(INSTANCES.figures).flatMap(({ title, unit }, i) =>
+    (unit === '/s') === isRate ? [[title, ...columns.map((column) => column[i])]] : [],
+  )
+}
+
 export function instanceTables(result: Result): string {
   const rowsFor = (...names: readonly InstanceSide[]): readonly Row[] => {
     const samples = names.map((name) => result.samples[INSTANCE_SIDES.indexOf(name)] ?? [])
@@ -16,10 +23,6 @@ export function instanceTables(result: Result): string {
   }
   const medians = INSTANCE_SIDES.map((name) => rowsFor(name).flatMap(formatMedians))
   const ratios = INSTANCE_SIDES.slice(1).map((name) => rowsFor('raftbase', name).map(formatRatio))
-  const body = (columns: readonly (readonly string[])[], { isRate }: { isRate: boolean }) =>
-    Object.values(INSTANCES.figures).flatMap(({ title, unit }, i) =>
-      (unit === '/s') === isRate ? [[title, ...columns.map((column) => column[i])]] : [],
-    )
   return [
     markdownTable(['Load', ...TITLES], body(medians, { isRate: true })),
     markdownTable(

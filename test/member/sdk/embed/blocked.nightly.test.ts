@@ -26,7 +26,7 @@ test('an embedded leader keeps serving all clients while its program is blocked 
   // A leadership transfer is refused until the program's member has caught up, and may fail on a
   // busy machine.
   const mustLead = async (): Promise<void> => {
-    const leader = member!.state!.members.find(({ status }) => status === 'leader')
+    const leader = member!.state.members.find(({ status }) => status === 'leader')
     if (leader?.name === first!.name) return
     const [apiUrl] = leader?.apiUrls ?? []
     if (apiUrl === undefined) throw new Error('no leader has told its address')
@@ -36,7 +36,7 @@ test('an embedded leader keeps serving all clients while its program is blocked 
   }
   await vi.waitFor(mustLead, { timeout: 30_000, interval: 200 })
   await member!.kv.put('a', '0')
-  const { term } = member!.state!.status
+  const { term } = member!.state.status
   const awake = once(program, 'message')
   program.send(BLOCKED_MS)
   const untilMs = performance.now() + BLOCKED_MS
@@ -46,5 +46,5 @@ test('an embedded leader keeps serving all clients while its program is blocked 
   }
   await awake
   expect(count).toBeGreaterThan(20)
-  expect(member!.state!.status.term).toBe(term)
+  expect(member!.state.status.term).toBe(term)
 })

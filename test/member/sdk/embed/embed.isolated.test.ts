@@ -123,11 +123,11 @@ test('a program that is blocked for three seconds causes no election', async () 
   await first.kv.put('a', '1')
   // A write needs only two of the three members, so this one may not know a leader yet.
   await second!.kv.get('a')
-  await expect.poll(() => second!.state!.status.leader).toBeDefined()
-  const { term, leader } = second!.state!.status
+  await expect.poll(() => second!.state.status.leader).toBeDefined()
+  const { term, leader } = second!.state.status
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000)
   await first.kv.put('a', '2')
-  expect(second!.state!.status).toMatchObject({ term, leader })
+  expect(second!.state.status).toMatchObject({ term, leader })
 })
 
 test('a data directory that is in use is refused, and its member keeps running', async () => {
@@ -204,11 +204,11 @@ test('a removed member reports its removal, and the program keeps running', asyn
   await Promise.all([second!.kv.get('a'), third!.kv.get('a')])
   const leader = await vi.waitUntil(
     () =>
-      first.state!.members.find(({ status, apiUrls }) => status === 'leader' && apiUrls.length > 0),
+      first.state.members.find(({ status, apiUrls }) => status === 'leader' && apiUrls.length > 0),
     { timeout: 20_000 },
   )
   const failed = new Promise((resolve) => third!.events.once('failed', resolve))
-  const url = `${leader.apiUrls[0]}/cluster/members/${third!.state!.status.memberId}`
+  const url = `${leader.apiUrls[0]}/cluster/members/${third!.state.status.memberId}`
   const removed = await fetch(url, { method: 'DELETE' })
   expect([removed.status, await removed.text()]).toEqual([200, expect.any(String)])
   expect(await failed).toMatchObject({ code: 'MEMBER_REMOVED' })

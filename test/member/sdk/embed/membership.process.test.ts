@@ -68,7 +68,7 @@ test('a join continues after a crash, and a wiped voter returns only under a new
 
   const third = { ...(await alone('n3')), join: endpoints }
   await using n3 = await startMember(third)
-  const lostId = n3.state!.status.memberId!
+  const lostId = n3.state.status.memberId!
   await holdLock(n3)
   await n3.close()
   await n1.lock('a', () => undefined, SLOW)
@@ -77,7 +77,7 @@ test('a join continues after a crash, and a wiped voter returns only under a new
   for (const member of ['n3', lostId]) await n2.removeMember(member, SLOW)
   expect(await codeOf(n2.removeMember('n3', SLOW))).toBe('NOT_FOUND')
   await using replacement = await startMember(wiped)
-  expect(replacement.state!.status.memberId).not.toBe(lostId)
+  expect(replacement.state.status.memberId).not.toBe(lostId)
 
   // A restart needs none of the endpoints.
   await Promise.all([n1.close(), n2.close(), replacement.close()])
@@ -87,7 +87,7 @@ test('a join continues after a crash, and a wiped voter returns only under a new
   writeFileSync(join(dataDir, 'member/snap'), '')
   renameSync(second.dataDir!, join(dataDir, 'member/raftbase'))
   await using restarted = await startMember({ ...second, dataDir })
-  expect(restarted.state!.status.memberId).toBe(n2.state!.status.memberId)
+  expect(restarted.state.status.memberId).toBe(n2.state.status.memberId)
 }, 180_000)
 
 test('with TLS and users, a program joins, moves the leader, saves a snapshot and leaves', async () => {
@@ -157,7 +157,7 @@ test('a join continues at a corrected address, and of two that leave the last le
   // This is the step of `leave` that follows its look at the members.
   await n2.leave(SLOW)
   const rpc = dial([endpoints], {})
-  const removal = removeById(rpc, n1.state!.status.memberId!, new CallTimeout(rpc, {}))
+  const removal = removeById(rpc, n1.state.status.memberId!, new CallTimeout(rpc, {}))
   await expect(removal.finally(() => rpc.close())).rejects.toThrow('the last voter')
 }, 180_000)
 

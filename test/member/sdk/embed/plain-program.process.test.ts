@@ -147,7 +147,7 @@ test('a second start blames this process, and a failed member names its cause [n
   )
   onTestFinished(async () => void (await Promise.all([n1!.close(), n2!.close()])))
   await expect(startMember(first)).rejects.toThrow('this program already runs')
-  await n1!.removeMember(n2!.state!.status.memberId!, { timeoutMs: 60_000 })
+  await n1!.removeMember(n2!.state.status.memberId!, { timeoutMs: 60_000 })
   await expect(n2!.closed).rejects.toMatchObject({ code: 'MEMBER_REMOVED' })
   await expect(n2!.kv.get('a')).rejects.toThrow('permanently removed')
   expect(emitted.mock.calls.map(([text]) => text)).toEqual(matching(/n2 has stopped.*removed/))

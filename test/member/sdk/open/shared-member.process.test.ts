@@ -103,7 +103,7 @@ test('handles in one process outlive each other, and install no signal handler',
   const handlers = process.listeners('SIGINT')
   const first = await open(settings)
   const [second, third] = await Promise.all([open(settings), open(settings)])
-  expect(third.state?.status.memberId).toBe(first.state!.status.memberId)
+  expect(third.state?.status.memberId).toBe(first.state.status.memberId)
   expect(process.listeners('SIGINT')).toEqual(handlers)
   const value = 'x'.repeat(1_000_000)
   await second.kv.put('large', value)

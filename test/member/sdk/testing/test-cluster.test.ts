@@ -78,12 +78,12 @@ describe('a test cluster of three members', () => {
   })
 
   test('keeps its leader and its locks through a year', async () => {
-    const { term } = cluster.member().state!.status
+    const { term } = cluster.member().state.status
     await cluster.lock('held', async ({ kv }) => {
       await cluster.clock.advance(365 * 24 * HOUR_MS)
       await kv.put('guarded', 'yes')
     })
-    expect(cluster.member().state!.status.term).toBe(term)
+    expect(cluster.member().state.status.term).toBe(term)
   })
 
   test('names a schedule whose work does not end, and refuses a second advance meanwhile', async () => {
