@@ -15,7 +15,7 @@ const COPIES: readonly { readonly files: readonly string[]; readonly prefix: Reg
   {
     files: ['charts/*/Chart.yaml', 'examples/{*,*/*}.{yaml,md}', 'docs/*.md', 'README.md'],
     prefix:
-      /^ *(?:version|appVersion): |"version":"|^VERSION=|raftbase\/(?:member|operator):|raftbase-/,
+      /^ *(?:version|appVersion): |"version":"|^VERSION=|raftbase\/(?:member|operator):|raftbase-| Healthy {3,}/,
   },
 ]
 
