@@ -54,9 +54,9 @@ describe.for(['untraced', 'traced'])('two %s calls that fail together', (mode) =
 test("the program's own errors and abort reasons reach it unchanged", async () => {
   const { cluster } = new Program()
   const calls = [
-    (error: Error) => cluster.kv.get('a', { signal: AbortSignal.abort(error) }),
-    (error: Error) => cluster.kv.transaction(() => Promise.reject(error)),
-    (error: Error) => cluster.lock('a', () => Promise.reject(error)),
+    (own: Error) => cluster.kv.get('a', { signal: AbortSignal.abort(own) }),
+    (own: Error) => cluster.kv.transaction(() => Promise.reject(own)),
+    (own: Error) => cluster.lock('a', () => Promise.reject(own)),
   ]
   for (const call of calls) {
     const own = new RaftbaseError('NOT_FOUND', 'own')

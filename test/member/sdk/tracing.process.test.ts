@@ -1,5 +1,6 @@
 // Tracing with OpenTelemetry's real SDK, Express and three member processes.
 
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import * as api from '@opentelemetry/api'
@@ -8,9 +9,16 @@ import { type HistogramMetricData, MeterProvider, MetricReader } from '@opentele
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import express from 'express'
 import { expect, onTestFinished, test } from 'vitest'
-import { connect, traceCalls, type TraceOptions } from '../../../member/src/sdk/index.ts'
+import {
+  connect,
+  type ConnectionTrace,
+  openCluster,
+  traceCalls,
+  type TraceOptions,
+} from '../../../member/src/sdk/index.ts'
 import { DEADLINE_MS } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
+import { settingsOf } from './embed/support/embedded.ts'
 import { Program } from './program.ts'
 
 class Reader extends MetricReader {
@@ -120,4 +128,20 @@ test('requireParentSpan leaves out only spans, and nothing is recorded after the
   expect(spans().map(({ name }) => name)).toEqual(['kv.get'])
   expect(await counts()).toEqual(['db.client.operation.duration s 2'])
   expect(() => traceCalls(api.trace as never)).toThrow('import * as api')
+})
+
+test('a client publishes when its cluster begins and ceases to serve it', async () => {
+  const [settings] = await settingsOf(1)
+  const messages: ConnectionTrace[] = []
+  const record = (message: unknown) => void messages.push(message as ConnectionTrace)
+  const statesOf = (name: string) =>
+    messages.flatMap((one) => (one.name === name ? one.isReady : []))
+  subscribe('raftbase:connection', record)
+  onTestFinished(() => void unsubscribe('raftbase:connection', record))
+  await using client = await openCluster({ endpoints: settings!.clientUrl, instance: false })
+  await using member = await openCluster(settings)
+  await expect.poll(() => statesOf(client.name)).toEqual([false, true])
+  await expect.poll(() => statesOf(member.name).filter(Boolean)).toEqual([true])
+  await client.close()
+  await expect.poll(() => statesOf(client.name)).toEqual([false, true, false])
 })

@@ -14,6 +14,8 @@ import type { SavedSnapshot, SnapshotOptions } from '../embed/save-snapshot.ts'
 import type { MemberOptions } from '../embed/start-member.ts'
 import { type InstanceOptions, readInstanceOption } from '../instances/instance-options.ts'
 import { CALL_VALIDATORS, checkArgument, checkOptions, type Validator } from '../options.ts'
+import { CONNECTIONS } from '../tracing/channels.ts'
+import type { ConnectionTrace } from '../tracing/messages.ts'
 import { warner } from '../warnings.ts'
 import type { ClusterEvents, ClusterState } from './client-state.ts'
 import { OpenedClient } from './client.ts'
@@ -101,8 +103,20 @@ export async function openCluster(options: OpenOptions = {}): Promise<OpenedClus
   const cluster = await open(others)
   if (instance !== undefined) cluster.registration.start(instance)
   // A client with `endpoints` that does not register stays unconnected until it is used.
-  if (instance !== undefined && cluster instanceof OpenedClient) cluster.followState()
+  const isLazy = instance === undefined && options.endpoints !== undefined
+  if (!isLazy || CONNECTIONS.hasSubscribers) publishConnection(cluster)
   return cluster
+}
+
+/** Reading a client's state also starts its checks. */
+function publishConnection({ name, state, events }: OpenedCluster): void {
+  let wasReady: boolean | undefined
+  const publish = ({ isReady }: ClusterState): void => {
+    if (isReady !== wasReady) CONNECTIONS.publish({ name, isReady } satisfies ConnectionTrace)
+    wasReady = isReady
+  }
+  events.on('change', publish)
+  publish(state)
 }
 
 async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedCluster> {

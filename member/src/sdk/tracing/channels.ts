@@ -1,5 +1,5 @@
 // The library's channels of node:diagnostics_channel. Their names and messages are public API.
-// A message is built only while its channel has a subscriber.
+// A call's message is built only while its channel has a subscriber.
 
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import type { CallTrace, LockTrace } from './messages.ts'
