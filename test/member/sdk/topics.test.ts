@@ -187,6 +187,11 @@ test.each([
   })
 })
 
+const closed = (call: string) => ({
+  code: 'SHUTTING_DOWN',
+  message: `${call}: this program's member or client has been closed`,
+})
+
 test('close ends subscribe, watchInstances and watch without an error, but not later calls', async () => {
   const program = new Program(new ApplyingMember({ level: 3 }))
   const { cluster } = program
@@ -197,10 +202,6 @@ test('close ends subscribe, watchInstances and watch without an error, but not l
   await program.pass(0)
   await cluster.close()
   const ended = { value: { done: true } }
-  const closed = (call: string) => ({
-    code: 'SHUTTING_DOWN',
-    message: `${call}: this program's member or client has been closed`,
-  })
   expect(await ends).toMatchObject([ended, ended, ended])
   await expect(cluster.watch().next()).rejects.toMatchObject(closed('watch'))
   await expect(cluster.subscribe('t').next()).rejects.toMatchObject(closed('subscribe'))

@@ -91,6 +91,11 @@ test("each of 10,000 batched calls has its own request as its parent, through th
   expect(await counts()).toEqual(['db.client.operation.duration s 10000'])
 })
 
+const expected = (name: string, code: api.SpanStatusCode, more = {}) => {
+  const attributes = { 'db.system.name': 'raftbase', 'db.operation.name': name, ...more }
+  return [name, api.SpanKind.CLIENT, { code }, attributes, []]
+}
+
 test("spans have no keys, values or messages, and a lock's ends before its work", async () => {
   const { spans, counts } = startTracing()
   onTestFinished(traceCalls(api))
@@ -99,18 +104,14 @@ test("spans have no keys, values or messages, and a lock's ends before its work"
     await cluster.tryLock('secret', () => undefined)
     await expect(kv.put('secret', { secret: NaN })).rejects.toThrow('secret')
   })
-  const span = (name: string, code: api.SpanStatusCode, more = {}) => {
-    const attributes = { 'db.system.name': 'raftbase', 'db.operation.name': name, ...more }
-    return [name, api.SpanKind.CLIENT, { code }, attributes, []]
-  }
   const { UNSET, ERROR } = api.SpanStatusCode
   const code = 'INVALID_ARGUMENT'
   expect(
     spans().map((one) => [one.name, one.kind, one.status, one.attributes, one.events]),
   ).toEqual([
-    span('lock', UNSET),
-    span('tryLock', UNSET, { 'raftbase.acquired': false }),
-    span('kv.put', ERROR, { 'error.type': code, 'db.response.status_code': code }),
+    expected('lock', UNSET),
+    expected('tryLock', UNSET, { 'raftbase.acquired': false }),
+    expected('kv.put', ERROR, { 'error.type': code, 'db.response.status_code': code }),
   ])
   expect((await counts()).toSorted()).toEqual([
     'db.client.operation.duration s 1',
