@@ -42,7 +42,7 @@ export class CircuitBreaker {
   readonly #options: BreakerOptions
   readonly #clock: Clock
   readonly #reportedAtMs = new Map<ErrorCode, number>()
-  readonly #order = new OperationOrder()
+  readonly #order = new OperationOrder((later) => this.handle.finishBeforeClose(later))
   /** A new call queues behind the calls that still wait for the first probe. */
   #waitingCount = 0
   /** This is set while the first probe runs. */
@@ -96,8 +96,7 @@ export class CircuitBreaker {
     return this.run(({ timeoutMs = this.#timeoutMs }) => {
       const endMs = this.#clock.monotonicMs() + timeoutMs
       const call = () => this.#callOptions(Math.max(1, endMs - this.#clock.monotonicMs()))
-      const running = this.#order.run(access, () => operation(call))
-      return access.hasSteps ? this.handle.finishBeforeClose(running) : running
+      return this.#order.run(access, () => operation(call))
     })
   }
 

@@ -17,15 +17,23 @@ export interface Access {
   readonly isPerRequest?: boolean
 }
 
+type Track = <T>(operation: Promise<T>) => Promise<T>
+
 export class OperationOrder {
+  readonly #track: Track
   readonly #last = new Map<Access['key'], Promise<void>>()
   readonly #holders = new Map<Access['key'], number>()
+
+  /** `track` gets each operation that makes a call later, so that `close` can wait for it. */
+  constructor(track: Track) {
+    this.#track = track
+  }
 
   /** Starts `operation` synchronously, unless an earlier one has calls left to make. */
   run<T>(access: Access, operation: () => Promise<T>): Promise<T> {
     const earlier = this.#earlier(access.key)
     if (earlier === undefined && !access.hasSteps) return operation()
-    return this.#runAfter(earlier, access, operation)
+    return this.#track(this.#runAfter(earlier, access, operation))
   }
 
   #earlier(key: Access['key']): Promise<unknown> | undefined {

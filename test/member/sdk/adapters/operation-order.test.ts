@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { ALL_KEYS, OperationOrder } from '../../../../member/src/sdk/adapters/operation-order.ts'
 
 test('an operation on all keys keeps its place, also after a failure', async () => {
-  const order = new OperationOrder()
+  const order = new OperationOrder((later) => later)
   const steps: string[] = []
   const runs = (['a', 'b', ALL_KEYS, 'a', 'c'] as const).map((key, i) =>
     order.run({ key, hasSteps: true }, async () => {
@@ -23,7 +23,7 @@ test.each([
   [true, 92],
   [false, 1],
 ])('with isPerRequest %s, a busy key runs %i operations at once', async (isPerRequest, most) => {
-  const order = new OperationOrder()
+  const order = new OperationOrder((later) => later)
   let running = 0
   const runs = Array.from({ length: 100 }, () =>
     order.run({ key: 'a', hasSteps: true, isPerRequest }, async () => {

@@ -58,7 +58,7 @@ export class KeyvRaftbase {
   readonly #root: string
   readonly #breaker: CircuitBreaker
   readonly #stale: StaleKeys
-  readonly #order = new OperationOrder()
+  readonly #order = new OperationOrder((later) => this.#breaker.handle.finishBeforeClose(later))
   #isKeyv6 = false
   #ownerCount = 0
 
@@ -294,7 +294,7 @@ export class KeyvRaftbase {
         results.push(this.#order.run(access, () => before?.then(start) ?? start()))
       }
     }
-    await this.#breaker.handle.finishBeforeClose(Promise.allSettled(results))
+    await Promise.allSettled(results)
     return Promise.all(results)
   }
 
