@@ -4,6 +4,7 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { type RpcClient, TIMEOUT_MS } from '../client/rpc-client.ts'
 import type { CallOptions } from '../client/channel.ts'
 import { isRetryable, mayHaveHappened } from '../client/failures.ts'
+import { silenceMsOf } from '../client/queue-timeouts.ts'
 
 const RETRY_MS = 200
 /** An attempt with less time would only replace the cluster's refusal by a timeout. */
@@ -11,10 +12,13 @@ const ATTEMPT_MS_MIN = 500
 
 export class CallTimeout {
   readonly #rpc: RpcClient
-  readonly #endMs: number
+  readonly #silenceMs: number
+  #endMs: number
   readonly #signal: AbortSignal | undefined
 
-  constructor(rpc: RpcClient, { timeoutMs = TIMEOUT_MS, signal }: CallOptions) {
+  constructor(rpc: RpcClient, options: CallOptions) {
+    const { timeoutMs = TIMEOUT_MS, signal } = options
+    this.#silenceMs = silenceMsOf(options)
     this.#rpc = rpc
     this.#endMs = rpc.clock.monotonicMs() + timeoutMs
     this.#signal = signal
@@ -27,6 +31,15 @@ export class CallTimeout {
   /** These are the options for the next request. */
   get call(): CallOptions {
     return { timeoutMs: Math.max(1, this.leftMs), signal: this.#signal }
+  }
+
+  /**
+   * Call this when a queued call has its result. A backlog may have used up the timeout, so the
+   * remaining steps get the same extension as a waiting call.
+   */
+  extended(): this {
+    this.#endMs = Math.max(this.#endMs, this.#rpc.clock.monotonicMs() + this.#silenceMs)
+    return this
   }
 
   /**

@@ -113,7 +113,7 @@ export class ExpiringKeys {
     const done = await this.#rpc.queue.call(call, options)
     if (done === undefined) return undefined
     if ('timeMs' in done) return expiryOf(done.deadlineMs, done.timeMs)
-    await this.#rpc.afterWrite?.(call.writes, done.revision, timeout.call)
+    await this.#rpc.afterWrite?.(call.writes, done.revision, timeout.extended().call)
     return done.expiry
   }
 
@@ -132,11 +132,12 @@ export class ExpiringKeys {
     if ('timeMs' in done) {
       const { value, header, deadlineMs, timeMs, lease } = done
       let expiry = expiryOf(deadlineMs, timeMs)
-      if (lease !== 0n) expiry ??= await this.#fallback.expiryAfterWrite(lease, timeout)
+      if (lease !== 0n) expiry ??= await this.#fallback.expiryAfterWrite(lease, timeout.extended())
       done = { value, revision: header?.revision ?? 0, expiry }
     }
     const { afterWrite } = this.#rpc
-    if (afterWrite !== undefined) await afterWrite(call.writes, done.revision, timeout.call)
+    if (afterWrite !== undefined)
+      await afterWrite(call.writes, done.revision, timeout.extended().call)
     return done
   }
 
@@ -149,6 +150,7 @@ export class ExpiringKeys {
     const found = await this.#rpc.queue.call(call, options)
     if (found === undefined || !('timeMs' in found)) return found
     const { deadlineMs = 0, lease = 0n } = found.keys[0] ?? {}
-    return expiryOf(deadlineMs, found.timeMs) ?? this.#fallback.expiryOfLease(lease, timeout)
+    const expiry = expiryOf(deadlineMs, found.timeMs)
+    return expiry ?? this.#fallback.expiryOfLease(lease, timeout.extended())
   }
 }

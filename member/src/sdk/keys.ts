@@ -492,7 +492,8 @@ export class Keys {
   ): Promise<Response> {
     const timeout = new CallTimeout(this.#rpc, options)
     return write.then((response) => {
-      const seen = this.#rpc.afterWrite?.(ranges, writtenAt(response).revision, timeout.call)
+      const { afterWrite } = this.#rpc
+      const seen = afterWrite?.(ranges, writtenAt(response).revision, timeout.extended().call)
       return seen?.then(() => response) ?? response
     }, explainMissingKey)
   }

@@ -3,6 +3,8 @@
 import { expect, test } from 'vitest'
 import { BACKLOG_MS_MAX } from '../../../member/src/client/queue-timeouts.ts'
 import { CircuitBreaker } from '../../../member/src/sdk/adapters/circuit-breaker.ts'
+import { KeyvRaftbase } from '../../../member/src/sdk/adapters/keyv/keyv.ts'
+import { Counters } from '../../../member/src/sdk/adapters/rate-limit/counters.ts'
 import { NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
 import { ApplyingMember } from '../etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
@@ -79,6 +81,39 @@ test('close waits for a backlog that is moving', async () => {
   const { program, warnings, set } = await start(3)
   await Promise.all([...times(20, () => set('a')), program.cluster.close(), program.pass(11_000)])
   expect(warnings).toEqual([])
+})
+
+test('close waits for every part of a long setMany, and for the delete behind it', async () => {
+  const { program, warnings } = await start(4)
+  const cache = new KeyvRaftbase(program.cluster)
+  const entries = times(4000, (i) => ({ key: String(i), value: '' }))
+  const stored = outcomeOf(cache.setMany(entries).then((all) => all.filter(Boolean).length))
+  const deleted = outcomeOf(cache.delete('3999'))
+  await Promise.all([program.cluster.close(), program.pass(12_000)])
+  expect([stored, deleted, warnings]).toEqual([{ value: 4000 }, { value: true }, []])
+})
+
+test("close waits for an adapter's write that waits behind an operation with steps", async () => {
+  const { program } = await start(4)
+  const counters = new Counters(program.cluster, {})
+  outcomeOf(counters.refund('a', 60_000))
+  const added = outcomeOf(counters.add('a', 1, 60_000))
+  await Promise.all([program.cluster.close(), program.pass(2000)])
+  expect(added).toMatchObject({ value: { value: 1 } })
+})
+
+test.each(['put', 'increment'])('after a backlog, %s still waits for a mirror', async (name) => {
+  const { program, kv } = await start(3)
+  const [mirror] = await Promise.all([program.cluster.mirror({ prefix: 'a' }), program.pass(2000)])
+  times(22, () => outcomeOf(kv.put('a', 0)))
+  const written = name === 'put' ? kv.put('a', 1) : kv.increment('a')
+  const seen = outcomeOf(written.then(() => mirror.get('a').value))
+  await program.pass(22 * ROUND_MS)
+  program.messagesLeft = 0
+  await program.pass(ROUND_MS + 100)
+  program.disconnect()
+  await program.pass(2000)
+  expect(seen).toEqual({ value: '1' })
 })
 
 test.each([
