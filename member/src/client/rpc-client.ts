@@ -175,10 +175,13 @@ export class RpcClient {
     return this.unfinished.finish()?.then((count) => this.#reportGivenUp(count))
   }
 
-  #reportGivenUp(count: number): void {
+  async #reportGivenUp(count: number): Promise<void> {
     if (count === 0) return
     const message = `close() gave up on writes that did not complete in time (at most ${count}). They may not have been applied. Await a write to learn its outcome.`
     this.warn('unfinished writes', message)
+    // Node.js prints a warning in the next tick, and the program may exit right after `close`.
+    const schedule = this.#dependencies.endOfTurn
+    if (schedule !== undefined) await new Promise<void>((resolve) => schedule(resolve))
   }
 
   /** Every call after this one fails. */
