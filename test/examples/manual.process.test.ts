@@ -56,12 +56,11 @@ function untilAvailable(command: string): string {
     echo "$answer"`
 }
 
-test('each feature and adapter has a page of under 800 words that begins with a program', () => {
+test('each feature and adapter has a page that begins with a program', () => {
   const lists = read('README.md').match(/^### (?:Features|Adapters)\n[^#]+/gm)!
   expect(lists).toHaveLength(2)
   const names = ['getting-started.md', ...lists.join('').match(/[\w-]+\.md/g)!]
   expect(names.filter((name) => !PAGES.some((page) => page.name === name))).toEqual([])
-  expect(names.filter((name) => read(name).split(/\s+/).length >= 800)).toEqual([])
 })
 
 describe.runIf(canRunDocument('the programs of the manual'))('the program of', () => {

@@ -66,7 +66,9 @@ test('close crashes no loop and no call that is not awaited, but other errors st
     })
     await Promise.all([cluster.watch(), machine.subscribe()].map((loop) => Array.fromAsync(loop)))
     console.log('finished')`
-  expect(await run(body)).toEqual({ out: 'finished', warnings: [] })
+  // The transaction waits for the close, so that cannot complete it.
+  const warnings = matching(/^close\(\) gave up .*\(at most 1\)/)
+  expect(await run(body)).toEqual({ out: 'finished', warnings })
   const ownError = `cluster.lead('c', async () => { await cluster.close(); throw new Error('own') })`
   await expect(run(ownError)).rejects.toThrow('Error: own')
   await expect(run(`await cluster.close(); cluster.kv.put('a', 1)`)).rejects.toThrow(
