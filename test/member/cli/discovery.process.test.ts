@@ -98,7 +98,7 @@ test('a misplaced restore, data from elsewhere and a guessable secret are each n
   const [held] = platform.launch([{ dataDir, host: gone!.host }])
   await platform.until('the warning', () => held!.stderr.includes('does not open'))
   const { stdout, stderr } = await start(platform, 'status').ended
-  expect(stdout).toMatch(/data from elsewhere[^]*leader +running[^]*1 of 1.*survives no failure/)
+  expect(stdout).toMatch(/data from elsewhere[^]*leader +running[^]*1 of 1.*has no member to spare/)
   for (const text of [stderr, voter!.stderr]) expect(text).toMatch(/easy to guess.*openssl rand/)
 })
 
