@@ -130,7 +130,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     what: 'idle workers race for each job',
     file: `${BULLMQ}/rules/fetching.ts`,
     from: 'joinLine(queue, taker)',
-    to: '',
+    to: 'void taker',
     caughtBy: ['equal shares'],
     seedsMax: 1,
     queues: 'workers share a stream of jobs',
