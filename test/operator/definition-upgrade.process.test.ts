@@ -103,12 +103,13 @@ const WARNING = {
   failingPod: 'demo-0',
   lowSpace: [{ member: 'demo-0', resource: 'Quota' }],
 } as const
+const EVERY_FIELD = sampleOf(schemaOf(TODAY, 'status') as Json) as Json
 
 /** Creates a copy of `object`, writes a status as the operator does, and returns the stored one. */
-async function writeWarning(object: Json, name: string): Promise<unknown> {
+async function writeWarning(object: Json, name: string, status: Json = WARNING): Promise<unknown> {
   const { body } = await server.request('POST', PATH, { body: { ...object, metadata: { name } } })
   const context = { api: adminClientOf(server), signal: new AbortController().signal }
-  return (await writeStatus(readRaftCluster(body as KubeObject)!, WARNING, context))['status']
+  return (await writeStatus(readRaftCluster(body as KubeObject)!, status, context))['status']
 }
 
 async function openApi(): Promise<Json> {
@@ -123,6 +124,8 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
   let before: readonly Json[] = []
   let specs: readonly Json[] = []
   let warnedEarlier: unknown
+  // The operator may be upgraded before the definition of the last release is.
+  const isLast = earlier === EARLIER.at(-1)
 
   /** Validates in a dry run, so that no invalid field is tolerated because it is already stored. */
   const isTaken = async (spec: Json): Promise<ApiResponse> =>
@@ -159,7 +162,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     }
     before = await Promise.all(names.map(get))
     specs = await randomSpecs()
-    warnedEarlier = await writeWarning(objects[0]!, 'earlier')
+    warnedEarlier = await writeWarning(objects[0]!, 'earlier', isLast ? EVERY_FIELD : WARNING)
     const { resourceVersion } = (await server.request('GET', `${DEFINITIONS}/${NAME}`)).body[
       'metadata'
     ] as { resourceVersion: string }
@@ -228,7 +231,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     })
 
     test('the operator stores the details of a warning only once the definition has them', async () => {
-      expect(warnedEarlier).toEqual({ phase: 'Degraded' })
+      expect(warnedEarlier).toEqual(isLast ? status : { phase: 'Degraded' })
       expect(await writeWarning(objects[0]!, 'current')).toEqual(WARNING)
     })
 

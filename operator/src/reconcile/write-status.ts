@@ -11,8 +11,8 @@ import type { KubeApi } from '../kube/kube-api.ts'
 
 /**
  * The API server rejects a whole status if the CRD lacks one of its fields. The write is then
- * repeated without the fields that only refine warnings, the newest first, so that they never block
- * a reconcile.
+ * repeated without the fields that the operator can do without, the newest first, so that they never
+ * block a reconcile.
  */
 export async function writeStatus(
   { apiVersion, kind, metadata: { name, namespace, uid, resourceVersion } }: RaftCluster,
@@ -25,7 +25,7 @@ export async function writeStatus(
     metadata: { name, namespace, uid, ...defined({ resourceVersion }) },
   }
   const options = { fieldManager: STATUS_FIELD_MANAGER, force: true, signal }
-  const { placement: _placement, notices: _notices, ...older } = status
+  const older = withoutNewestFields(status)
   const { failingPod: _failingPod, lowSpace: _lowSpace, ...oldest } = older
   for (const attempt of [status, older]) {
     try {
@@ -35,4 +35,12 @@ export async function writeStatus(
     }
   }
   return await api.applyStatus(RAFT_CLUSTERS, { ...head, status: oldest }, options)
+}
+
+/** Leaves out what the CRD of 0.5.0 lacks. A restore then gets the flags that it had in 0.5.0. */
+function withoutNewestFields(status: RaftClusterStatus) {
+  const { placement: _placement, notices: _notices, restore, archive, ...older } = status
+  const { time: _time, bumpRevision: _bumpRevision, ...olderRestore } = restore ?? {}
+  const { otherHistories: _otherHistories, ...olderArchive } = archive ?? {}
+  return defined({ ...older, restore: restore && olderRestore, archive: archive && olderArchive })
 }
