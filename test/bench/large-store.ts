@@ -215,6 +215,7 @@ async function restore(member: MemberProcess): Promise<void> {
   const flags = cluster
     .flags(member)
     .filter((flag) => /^-(name|data-dir|initial|advertise)/.test(flag))
+    .concat('-exact-revision')
   await step('snapshot restore', () => raftbase('snapshot', 'restore', backup, ...flags))
   await step('start after restore', () => startUntilReady(member))
 }
