@@ -349,7 +349,10 @@ function remedyOf(
   if (code === 'CONFIG_INVALID' && detail.includes('-if-abandoned')) {
     return 'spec.backup.archive.restoreOnCreate needs spec.version 0.6.0 or later'
   }
-  if (code !== 'POINT_AMBIGUOUS' && code !== 'POINT_UNAVAILABLE') return cure
+  // A timeline that never got a base has no point to choose.
+  const hasChoice =
+    code === 'POINT_AMBIGUOUS' || (code === 'POINT_UNAVAILABLE' && !detail.includes('no base'))
+  if (!hasChoice) return cure
   const { object } = cluster.spec.bootstrap?.restore ?? {}
   return `choose in spec.bootstrap.restore, with the location of spec.backup, the object ${object}, pointInTime.to and pointInTime.timeline`
 }
