@@ -51,6 +51,7 @@ export const CONDITION_REASONS = {
     'Updating',
     'RolloutPending',
     'AuthPending',
+    'ArchivePending',
     'Resizing',
     'Moving',
     'Restoring',

@@ -2,9 +2,10 @@
 // that expands volumes, restore Jobs and backups.
 
 import type { BackupMessage } from '../../../lib/contracts/backup-result.ts'
+import type { RaftCluster } from '../../../operator/src/api/raft-cluster.ts'
 import type { Json } from '../../support/fake-api-json.ts'
 import type { FakeApiStore, StoredObject, Target } from '../../support/fake-api-store.ts'
-import { KEY } from './scene.ts'
+import { CLUSTER, KEY } from './scene.ts'
 import { controllerOf, type SimKubernetes } from './sim-kubernetes.ts'
 import type { SimMembers } from './sim-members.ts'
 
@@ -76,6 +77,7 @@ export class SimData {
     const growing = this.#kubernetes.claims().filter((claim) => this.#resize(claim))
     this.growingMax = Math.max(this.growingMax, growing.length)
     for (const job of this.#store.list(JOBS)) this.#run(job)
+    this.#storeFirstBase()
     for (const { metadata, status } of this.#store.list(BACKUPS)) {
       const { phase } = (status ?? {}) as { phase?: string }
       const end = this.backupsFail ? 'Failed' : 'Completed'
@@ -87,6 +89,14 @@ export class SimData {
       }
       this.#store.patch(targetOf(BACKUPS, metadata.name), { status: next }, 'status')
     }
+  }
+
+  /** No archiver runs here, so this records the window for which `restoreOnCreate` waits. */
+  #storeFirstBase(): void {
+    const { status } = (this.#store.find(CLUSTER) ?? {}) as Partial<RaftCluster>
+    if (!status?.clusterId || !status.archive || !lacksFirstBase(this.#store)) return
+    const to = { revision: POINT.revision, time: POINT.time }
+    this.#store.patch(CLUSTER, { status: { archive: { window: { from: to, to } } } }, 'status')
   }
 
   /**
@@ -164,4 +174,10 @@ export class SimData {
 
 export function targetOf(collection: string, name: string): Target {
   return { collection, namespace: KEY.namespace, name }
+}
+
+export function lacksFirstBase(store: FakeApiStore): boolean {
+  const { spec, status } = (store.find(CLUSTER) ?? {}) as Partial<RaftCluster>
+  const isPromised = spec?.backup?.archive?.restoreOnCreate === true && spec.bootstrap === undefined
+  return isPromised && status?.archive?.window === undefined
 }

@@ -74,6 +74,7 @@ const ready: Definition = (e, reason) =>
   e.is('sized') &&
   e.is('volumesAsAsked') &&
   e.is('authAsAsked', SECRETS_MS) &&
+  e.is('archiveAsAsked') &&
   e.status.operation === undefined
 
 const updating: Definition = (e, reason) =>
@@ -81,12 +82,14 @@ const updating: Definition = (e, reason) =>
   outdated(e, reason) ||
   e.says('UpToDate', 'False') ||
   e.not('volumesAsAsked') ||
+  e.not('archiveAsAsked') ||
   e.not('authAsAsked', SECRETS_MS)
 
 const needsAttention: Definition = (e, reason) =>
   someoneFails(e, reason) ||
   e.not('containersReady') ||
   e.is('nearlyFull') ||
+  (e.not('archiveAsAsked') && e.says('ArchiveHealthy', 'False')) ||
   e.is('certificatesAging') ||
   e.runs('Replace')
 

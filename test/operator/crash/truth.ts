@@ -5,7 +5,7 @@ import { equalJson } from '../../support/fake-api-json.ts'
 import type { StoredObject } from '../../support/fake-api-store.ts'
 import { KEY, replicasOf, type Scene, STATEFUL_SET } from './scene.ts'
 import { containerOf } from './sim-containers.ts'
-import { BACKUPS, targetOf } from './sim-data.ts'
+import { BACKUPS, lacksFirstBase, targetOf } from './sim-data.ts'
 import { domainOf, isClientPod, isRunning, tagOf } from './sim-kubernetes.ts'
 
 /** The manual calls a shorter time without a leader an election. */
@@ -245,6 +245,7 @@ function specFacts(scene: Scene, voters: readonly string[]) {
     domainAsAsked: kubernetes.pods().every((pod) => (domainOf(pod) ?? domain) === domain),
     volumesAsAsked: voters.every(hasVolume),
     authAsAsked: spec.auth?.enabled !== true || auth.isEnabled,
+    archiveAsAsked: !lacksFirstBase(store),
   }
 }
 

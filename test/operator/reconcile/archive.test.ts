@@ -193,6 +193,25 @@ test('only restoreOnCreate tells the archiver of a recovery', async () => {
   expect(JSON.stringify(fixture.pod)).toMatch(/RAFTBASE_CONTINUABLE.*PREDECESSOR","value":"c1"/)
 })
 
+test('with restoreOnCreate, Ready waits for the first base, and outlasts later failures', async () => {
+  const fixture = new ArchiveFixture()
+  const edit = { backup: { ...VOLUME, archive: { restoreOnCreate: true } } }
+  const { window: _, ...begun } = { ...REPORT, needsBase: true }
+  const failures = [{ task: 'base', ...FULL }] as const
+  for (const [report, expected] of [
+    [begun, 'Updating ArchivePending'],
+    [{ ...begun, failures }, 'Degraded ArchivePending'],
+    [REPORT, 'Healthy Healthy'],
+    [{ ...REPORT, failures }, 'Healthy Healthy'],
+    [undefined, 'Healthy Healthy'],
+  ] as const) {
+    fixture.report = report
+    await fixture.reconcile(8, { edit })
+    const { phase, conditions } = fixture.status!
+    expect(`${phase} ${conditionOf(conditions, 'Ready')?.reason}`).toBe(expected)
+  }
+})
+
 test('an archive that has lost everything has a gap, and is not starting', async () => {
   const fixture = await ArchiveFixture.running()
   const { window: _, ...rest } = REPORT

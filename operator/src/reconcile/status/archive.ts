@@ -13,6 +13,7 @@ import {
   archiverName,
   hasStartedEmpty,
   intervalSecondsOf,
+  restoresOnCreate,
 } from '../../api/archive.ts'
 import type { ArchiveStatus, BackupSpec, RaftClusterStatus } from '../../api/crd-types.gen.ts'
 import { urlIn } from '../../api/backup.ts'
@@ -81,6 +82,11 @@ export function archiveOf(model: Model): {
     record.timeline === kept.timeline &&
     record.gapCount === kept.gapCount
   return isSame && age < REFRESH_SECONDS ? { finding: before, record: kept } : { finding, record }
+}
+
+/** True while the spec promises that a rebuild brings the data back, and it would bring none. */
+export function isAwaitingFirstBase(model: Model): boolean {
+  return restoresOnCreate(model.cluster.spec) && archiveOf(model).record?.window === undefined
 }
 
 /** A gap is known by its beginning, because the end of an open gap moves. */

@@ -20,7 +20,7 @@ import { latchesOf } from '../steps/bootstrap.ts'
 import { configEpochOf } from '../operations/configuration.ts'
 import { deletionStep, isRecreating } from '../steps/deletion.ts'
 import { absenceOf } from './absence.ts'
-import { archiveOf } from './archive.ts'
+import { archiveOf, isAwaitingFirstBase } from './archive.ts'
 import { lastBackupOf } from './backups.ts'
 import { whyUnserved } from './clients.ts'
 import { RESIZE_REASONS } from './storage.ts'
@@ -193,6 +193,7 @@ function readyWithQuorum(model: Model, find: (type: Finding['type']) => Finding)
   const unserved = whyUnserved(model)
   if (unserved !== undefined)
     return { type, status, reason: 'ApplicationStarting', message: unserved }
+  if (isAwaitingFirstBase(model)) return blocked('ArchivePending', find('ArchiveHealthy'))
   const leader = model.electorate.leader?.member.name
   const message = `every member serves, ${leader === undefined ? 'and they are electing a leader' : `${leader} leads`}`
   return { type, status: 'True', reason: 'Healthy', message }
@@ -276,6 +277,9 @@ function idlePhaseOf(model: Model, reasonOf: (type: string) => string | undefine
     if (before !== undefined && STARTING_PHASES.includes(before)) return before
     const isFromZero = application?.clients?.replicas === 0 && whyUnserved(model) !== undefined
     if (isFromZero) return 'Scaling'
+  }
+  if (reason === 'ArchivePending' && reasonOf('ArchiveHealthy') === 'ArchiveStarting') {
+    return before === 'Bootstrapping' || before === 'Restoring' ? before : 'Updating'
   }
   // A first start includes the sidecars, the client Deployment and authentication.
   const isFirstStep =
