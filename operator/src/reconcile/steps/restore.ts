@@ -341,18 +341,16 @@ function run(
 /** The command's remedies name its flags, which the user of a RaftCluster cannot give. */
 function remedyOf(
   { cluster, observed }: Facts,
-  { code, detail, cure }: Extract<JobResult, { result: 'failed' }>,
+  { code, cure }: Extract<JobResult, { result: 'failed' }>,
 ): string {
   if (observed.isRestoreImplied !== true) {
     return cure.replace(/(?<= )--?timeline\b/, 'spec.bootstrap.restore.pointInTime.timeline')
   }
-  if (code === 'CONFIG_INVALID' && detail.includes('-if-abandoned')) {
-    return 'spec.backup.archive.restoreOnCreate needs spec.version 0.6.0 or later'
+  if (code === 'CONFIG_INVALID') {
+    return `spec.backup.archive.restoreOnCreate needs spec.version 0.6.0 or later; otherwise ${cure}`
   }
-  // A timeline that never got a base has no point to choose.
-  const hasChoice =
-    code === 'POINT_AMBIGUOUS' || (code === 'POINT_UNAVAILABLE' && !detail.includes('no base'))
-  if (!hasChoice) return cure
   const { object } = cluster.spec.bootstrap?.restore ?? {}
-  return `choose in spec.bootstrap.restore, with the location of spec.backup, the object ${object}, pointInTime.to and pointInTime.timeline`
+  const choose = `choose in spec.bootstrap.restore, with the location of spec.backup, the object ${object}, pointInTime.to and pointInTime.timeline`
+  if (code === 'POINT_AMBIGUOUS') return choose
+  return code === 'POINT_UNAVAILABLE' ? `${cure}; if an earlier point is intact, ${choose}` : cure
 }
