@@ -3,6 +3,7 @@
 import { hasEnded } from '../../../member/src/server/archive/ancestry.ts'
 import { archiveKey } from '../../../member/src/server/archive/keys.ts'
 import { DEFAULT_POLICY } from '../../../member/src/server/archive/policy.ts'
+import { STANDBY } from '../../../member/src/server/discovery/survey.ts'
 import { Bucket, type BucketState } from './bucket.ts'
 import { DEPLOYS } from './deploys.ts'
 import type { Instance, InstanceSettings } from './instance.ts'
@@ -91,6 +92,20 @@ export const ARCHIVING = {
     for (const one of running) await platform.stop([one])
     platform.destroy(...running)
     platform.rules.allowRestore(0)
+    await comeBack(platform, AT_ONCE_MS)
+  },
+
+  async 'workers that stop together with their standbys complete the archive'(platform) {
+    await begin(platform, { keepsDisk: true })
+    for (const { life } of platform.running) life!.agent!.greeted(STANDBY, '')
+    await stopAll(platform)
+    await comeBack(platform, AT_ONCE_MS)
+  },
+
+  async 'an orderly stop replaces the files that the archive has just lost'(platform) {
+    const bucket = await begin(platform)
+    bucket.contents.files.clear()
+    await stopAll(platform)
     await comeBack(platform, AT_ONCE_MS)
   },
 

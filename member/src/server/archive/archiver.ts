@@ -8,7 +8,16 @@ import { defined } from '../../../../lib/defined.ts'
 import { BackupFailure, describeFailure, isFailure } from '../backup/failure.ts'
 import { endOf, hasMark } from './ancestry.ts'
 import { checkFile } from './base-file.ts'
-import { type ArchiveFile, isBase, sizeOf, timelineOf, toPoint, toSpan } from './catalog.ts'
+import {
+  type ArchiveFile,
+  isBase,
+  isRestorable,
+  sizeOf,
+  timelineOf,
+  timelinesOf,
+  toPoint,
+  toSpan,
+} from './catalog.ts'
 import { type FollowerOptions, LogFollower } from './log-follower.ts'
 import { findExpired, isBaseDue, LIVE_IDLE_MS, listingPauseMs } from './policy.ts'
 import type { BaseOffer } from './ports.ts'
@@ -195,6 +204,12 @@ export class Archiver {
     const isComplete = headStoredAtMs > (this.#finishingSinceMs ?? Infinity) && !writer.isSuspect
     if (!isComplete || this.#stopping.signal.aborted) return
     await writer.mark({ ...facts, kind: 'end' })
+    // The last copies of the data leave after this, and files may have vanished since the last listing.
+    const [listed] = timelinesOf(await this.#options.store.list(`${writer.name}/`))
+    if (listed === undefined || !isRestorable(listed, facts)) {
+      writer.needsListing = true
+      return
+    }
     this.#options.log.info({ timeline: writer.name, ...toPoint(facts) }, 'timeline ended in order')
     this.#hasEnded = true
     this.stop()

@@ -107,9 +107,10 @@ export function endsCluster(
   departure: Departure,
   ours: readonly Report[],
 ): boolean {
-  const { self, hasStandby } = departure
+  const { self } = departure
   const voters = votersOf(ours)
-  if (self.archiving === undefined || hasStandby || !voters.includes(self.memberId!)) return false
+  // A standby worker makes no difference, because it may have got the same signal.
+  if (self.archiving === undefined || !voters.includes(self.memberId!)) return false
   const remaining = runningVoters(ours).filter(({ phase }) => phase !== 'closed')
   if (remaining.length >= quorumOf(voters.length)) return false
   const staysForData = reason === 'lastCopy' || (reason === 'awaitingSuccessor' && !self.keepsDisk)
