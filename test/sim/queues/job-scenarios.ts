@@ -34,12 +34,12 @@ interface Work extends Partial<WorkerOptions> {
   readonly store?: Store
   /** Without a result, jobs never end. */
   readonly result?: string
-  readonly keepsJobs?: boolean
+  readonly logs?: boolean
 }
 
 function worker(
   world: QueueWorld,
-  { store = world.start(RULES).store, result, keepsJobs = false, ...options }: Work = {},
+  { store = world.start(RULES).store, result, logs = false, ...options }: Work = {},
 ) {
   const backend = backendOf(new Connection(store), { name: 'q', options, role: 'worker' })
   const self = { backend, count: 0, errors: [] as unknown[], isFrozen: false }
@@ -56,8 +56,9 @@ function worker(
       if (limitedMs > 0) await world.sleep(limitedMs)
       else if (job === null) await backend.waitForJob(dueMs > 0 ? (dueMs - world.nowMs) / 1000 : 5)
       else {
+        if (logs) await backend.addLog(job.id!, 'line')
         if (result !== undefined)
-          await backend.moveToCompleted(job, result, !keepsJobs, token, false)
+          await backend.moveToCompleted(job, result, options.removeOnComplete ?? true, token, false)
         self.count++
       }
     }
@@ -91,6 +92,19 @@ const stream = (opts: JobsOptions) =>
   shares(async ({ add }, world) => {
     for (let i = 0; i < 60; i++) await add(opts).then(() => world.sleep(130))
   })
+
+/** The store is beyond the limit for results even without the reserve, and nobody cleans it. */
+const drains = (work: Work) =>
+  scripted(async (world) => {
+    const { addMany, store } = producer(world)
+    await addMany(8)
+    await store.freeSpace()
+    for (let i = 0; (await world.kv.usage()).usedBytes < 0.96 * 24 * MIB; i++)
+      await world.kv.put(`other/${i}`, new Uint8Array(100_000))
+    const working = worker(world, work)
+    await world.sleep(10_000)
+    checkEqual('nobody is held up', working.count, 8)
+  }, 24 * MIB)
 
 async function bytesBelow(world: QueueWorld, prefix: string): Promise<number> {
   const entries = await Array.fromAsync(world.kv.list({ prefix }))
@@ -196,7 +210,11 @@ export const JOB_SCENARIOS = {
     let count = 0
     while ((await add({}, '1'.repeat(50_000)).catch(codeOf)) !== 'NO_SPACE') count++
     await checkRoom(0.8)
-    const working = worker(world, { store, result: 'x'.repeat(50_000), keepsJobs: true })
+    const working = worker(world, {
+      store,
+      result: 'x'.repeat(50_000),
+      removeOnComplete: { count: -1 },
+    })
     await world.until(() => working.errors.includes('NO_SPACE'))
     await checkRoom(0.9)
     while (working.count < count) {
@@ -213,6 +231,20 @@ export const JOB_SCENARIOS = {
     const workers = upTo(2).map(() => worker(world, { result: 'x'.repeat(1000) }))
     await world.until(() => workers[0]!.count + workers[1]!.count === 50)
   }, 3 * MIB),
+
+  'a nearly full store takes a few logs and results': drains({
+    logs: true,
+    result: 'x'.repeat(1000),
+    removeOnComplete: { count: -1 },
+  }),
+  'a nearly full store takes results that displace surplus ones': drains({
+    result: 'x'.repeat(50_000),
+    removeOnComplete: { count: 5 },
+  }),
+  'a nearly full store takes results that displace expired ones': drains({
+    result: 'x'.repeat(50_000),
+    removeOnComplete: { age: 2 },
+  }),
 
   'in an outage, workers emit errors and are not ready': scripted(async (world) => {
     const [member] = world.programs.cluster.members

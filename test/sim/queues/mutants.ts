@@ -196,6 +196,16 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     queues: 'jobs and their results leave room for other data',
   },
   {
+    name: 'queue-log-awaits-space',
+    what: 'one log line stops a worker in a nearly full store',
+    file: `${BULLMQ}/rules/commands.ts`,
+    from: 'job.logCount >= ALLOWANCE.logLines',
+    to: 'true',
+    caughtBy: ['nobody is held up'],
+    seedsMax: 1,
+    queues: 'a nearly full store takes a few logs and results',
+  },
+  {
     name: 'queue-ready-too-early',
     what: 'a worker is ready without its cluster',
     file: `${BULLMQ}/connection.ts`,

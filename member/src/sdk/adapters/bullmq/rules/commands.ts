@@ -10,6 +10,7 @@ import { fillSlot, removeRateLimit, setRateLimit } from './fetching.ts'
 import {
   awaitChildren,
   delayJob,
+  displacesJob,
   finishJob,
   retryAllFinished,
   retryFinished,
@@ -88,6 +89,8 @@ type Typed = {
 /** Text of this length costs about as much as a small job, in time and in space. */
 const JOB_LENGTH = 1024
 const SHORT_LENGTH_MAX = 100
+/** A nearly full store still takes this much: for a queue's completed or failed jobs, and for a running one. */
+const ALLOWANCE = { keptLength: 256 * 1024, logLines: 100 }
 const STEPS: ReadonlySet<string> = new Set<keyof Commands>([
   'obliterate',
   'promoteJobs',
@@ -98,9 +101,9 @@ const STEPS: ReadonlySet<string> = new Set<keyof Commands>([
 export const RULES: Rules = {
   // This must rise with every change to a command, except for fields that older rules may ignore.
   version: 1,
-  growthOf(command) {
+  growthOf(draft, command, nowMs) {
     if (command.name in ADDING) return GROWTH.adds
-    if (storesText(command)) return GROWTH.stores
+    if (storesText(new Queue(draft, command.queue, nowMs), command)) return GROWTH.stores
     return command.name in WORKING ? GROWTH.works : GROWTH.removes
   },
   weightOf(command) {
@@ -118,11 +121,21 @@ function weightOfJob({ job }: NewJob): number {
   return 1 + Math.floor((job.data?.length ?? 0) / JOB_LENGTH)
 }
 
-/** Returns true if the command can make a job much larger than it was when it was accepted. */
-function storesText(command: Command): boolean {
+/**
+ * Returns true if commands like this one could fill the store. They wait for space, which often only
+ * the worker itself can free, so a few failures or log lines must not count.
+ */
+function storesText(queue: Queue, command: Command): boolean {
   const { name, args } = command as Typed
-  if (name === 'finishJob' && args.retention.count === 0) return false
-  return name === 'addLog' || textLengthOf(command) > SHORT_LENGTH_MAX
+  if (name === 'addLog') {
+    const job = queue.job(args.id)
+    if (job?.record.state !== 'active') return true
+    return job.logCount >= ALLOWANCE.logLines || args.line.length > JOB_LENGTH
+  }
+  if (name !== 'finishJob') return textLengthOf(command) > SHORT_LENGTH_MAX
+  if (args.retention.count === 0 || displacesJob(queue, args)) return false
+  const length = textLengthOf(command) + (queue.job(args.id)?.logCount ?? 0) * JOB_LENGTH
+  return length > Math.max(SHORT_LENGTH_MAX, ALLOWANCE.keptLength / (queue.count(args.state) + 1))
 }
 
 function textLengthOf(command: Command): number {

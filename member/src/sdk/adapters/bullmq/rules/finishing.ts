@@ -67,6 +67,13 @@ export function finishJob(queue: Queue, args: Finish): Fetched & { finishedOn: n
   return { finishedOn, ...fetched }
 }
 
+/** Returns true if the retention removes an older job when this one finishes. */
+export function displacesJob(queue: Queue, { state, retention }: Finish): boolean {
+  const { age, count = -1 } = retention
+  if (count > 0 && queue.count(state) >= count) return true
+  return age !== undefined && queue.indexUntil(state, queue.nowMs - age * 1000, 1).length > 0
+}
+
 export function delayJob(
   queue: Queue,
   args: Held & {

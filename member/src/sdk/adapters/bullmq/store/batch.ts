@@ -27,7 +27,7 @@ export interface Rules {
   /** A program runs only the requests of programs with the same version. */
   readonly version: number
   /** Returns one of GROWTH. */
-  growthOf(command: Command): number
+  growthOf(draft: Draft, command: Command, nowMs: number): number
   /** Estimates the cost of a command, where that of one small job is 1. */
   weightOf(command: Command): number
   run(draft: Draft, command: Command, nowMs: number): unknown
@@ -107,7 +107,7 @@ export class Batch {
     const { rules, nowMs, growthMax } = this.#options
     const draft = this.#draft
     const { savepoint } = draft
-    const growth = rules.growthOf(command)
+    const growth = rules.growthOf(draft, command, nowMs)
     if (growth > growthMax) return { isFull: true }
     try {
       const value = rules.run(draft, command, nowMs)
