@@ -25,7 +25,7 @@ async function inBucket() {
 }
 
 async function raftbase(platform: Platform, line: string, exitCode = 0): Promise<string> {
-  const env = platform.environment as Record<string, string>
+  const env = { ...platform.environment, ...IN_DIRECTORY } as Record<string, string>
   const options = { cwd: platform.folder, env, timeoutMs: 60_000 }
   const ended = await runCommand(process.execPath, [BUNDLED_MEMBER, ...line.split(' ')], options)
   expect(ended.code, `${ended.stderr}${ended.stdout}`).toBe(exitCode)
@@ -111,7 +111,8 @@ test('a rewind takes instances to a time or a snapshot, and repeats no revision'
   await replace('second', 'third')
   await restart('--snapshot first.snap')
   await replace('first', 'fourth')
-  await raftbase(platform, 'archive verify ./archive')
+  expect(await raftbase(platform, 'archive verify ./archive')).not.toContain('RAFTBASE_ARCHIVE')
+  expect(platform.output.match(/"raftbase archive rewind" chose/g)).toHaveLength(2)
 })
 
 test('where creation is forbidden, a crash of everything waits for raftbase recover [nightly]', {

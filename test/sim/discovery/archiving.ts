@@ -195,6 +195,18 @@ export const ARCHIVING = {
     await expectWait(platform, 'inUse', AFTER_SILENCE_MS)
   },
 
+  async 'the time after an orderly stop is no lag'(platform) {
+    const bucket = await begin(platform, ALONE)
+    const [first] = platform.running
+    await platform.stop([first])
+    await platform.pass(20_000)
+    bucket.stateFor = (_, name) =>
+      name.endsWith('.log') && !bucket.contents.files.has(name) ? 'away' : 'healthy'
+    first.start()
+    await platform.settle(AT_ONCE_MS)
+    platform.expect('it warns of no lag', !first.warnings.has('archiveLag/0'))
+  },
+
   async 'a cluster that was only cut off finds its successor, and a person must choose'(platform) {
     const policy = { ...DEFAULT_POLICY, cleanupMs: 1000, retentionMs: 45_000, mergedFiles: 4 }
     const bucket = await begin(platform, { ...ALONE, policy })

@@ -41,6 +41,8 @@ export interface RestoreDecision {
   readonly end: Position
   /** If false, the cluster did not stop in order, and writes after `end` may be lost. */
   readonly isComplete: boolean
+  /** True if a rewind has made the timeline, whose times are then those of that command. */
+  readonly isRewound: boolean
 }
 
 export interface WaitDecision {
@@ -87,7 +89,8 @@ export function decideStart(facts: StartFacts): StartDecision {
     return wait('unconfirmed', message)
   }
   const clusterId = clusterOf(timeline)!
-  return { type: 'restore', timeline: timeline.name, clusterId, end, isComplete }
+  const isRewound = isComplete && !hasMark(timeline, 'ready')
+  return { type: 'restore', timeline: timeline.name, clusterId, end, isComplete, isRewound }
 }
 
 function whyInUse(timeline: Timeline, all: readonly Timeline[], facts: StartFacts) {

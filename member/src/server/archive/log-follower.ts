@@ -7,7 +7,7 @@ import { requestIn } from '../../store/apply/request.ts'
 import { isFailure } from '../backup/failure.ts'
 import { checksumOf, type LogHead, type LogPage } from '../../store/node/log-page.ts'
 import type { Entry } from '../../wire/raft-types.ts'
-import { clusterOf, currentTimelines, endOf } from './ancestry.ts'
+import { clusterOf, currentTimelines, endOf, hasEnded } from './ancestry.ts'
 import { branchOf, isLog, type Timeline, timelineOf, timelinesOf, toPoint } from './catalog.ts'
 import { type BatchEnd, batchesOf, readLogContent } from './log-file.ts'
 import type { ArchiveSource } from './ports.ts'
@@ -191,7 +191,8 @@ export class LogFollower {
     // A restart does not reset the lag, but the pause between an idle cluster's files is no lag.
     const { head } = this.seen!
     const lagMs = head.timeMs - end.timeMs - (head.index === end.index ? policy.idleMs : 0)
-    this.completeAtMs = clock.monotonicMs() - Math.max(0, lagMs)
+    // Neither is the time for which the cluster was stopped.
+    if (!hasEnded(timeline)) this.completeAtMs = clock.monotonicMs() - Math.max(0, lagMs)
     log.info({ timeline: timeline.name, ...toPoint(end) }, 'timeline resumed')
     return this.#follow(writer, end)
   }

@@ -4,6 +4,7 @@
 import { variable } from '../../../../lib/config/config.ts'
 import { suggest } from '../../../../lib/config/suggest.ts'
 import { unwrap } from '../../../../lib/config/typed-text.ts'
+import { archiveVariables, chooseArchive } from '../../config/archive-variables.ts'
 import { isForeignVariable } from '../../config/foreign-variables.ts'
 import { ENVIRONMENT_PREFIX, MEMBER_SETTINGS, type Setting } from '../../config/settings.ts'
 import type { Command } from './command.ts'
@@ -26,12 +27,15 @@ export function describeIgnoredVariables(
   environment: Readonly<Record<string, string | undefined>>,
 ): readonly string[] {
   const read = variablesReadBy(command)
+  const ofArchive = archiveVariables(chooseArchive(environment['RAFTBASE_ARCHIVE'] ?? ''))
   const ignored = Object.keys(environment).filter((field) => {
     const [capitals, value] = [field.toUpperCase(), unwrap(environment[field] ?? '')]
     if (!capitals.startsWith(ENVIRONMENT_PREFIX) || value === '' || read.includes(field))
       return false
     if (field === IMAGE_DATA_DIR.field && value === IMAGE_DATA_DIR.value) return false
     if (isInInstance(environment) && OF_INSTANCE.test(field)) return false
+    // A backup that seems to be encrypted and is not still needs its warning.
+    if (ofArchive.includes(field) && field !== 'RAFTBASE_ENCRYPTION_KEY_FILE') return false
     return !OF_ARCHIVER.test(field) && !isForeignVariable(capitals)
   })
   if (ignored.length === 0) return []

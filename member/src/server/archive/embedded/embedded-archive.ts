@@ -98,7 +98,9 @@ export class EmbeddedArchive {
       })
       const restored = `restored the cluster ${decision.clusterId} from ${store.location} as ${identity.clusterId}, because no instance had its data`
       const loss = `It did not stop in order, so writes after ${showTime(decision.end.timeMs)} may be lost`
-      if (decision.isComplete)
+      const chosen = `It has the state that "raftbase archive rewind" chose when it ran at ${showTime(decision.end.timeMs)}`
+      if (decision.isRewound) warn('restored', `${restored}. ${chosen}`)
+      else if (decision.isComplete)
         warn('restored', `${restored}. It stopped in order, and ${lastWrite}`)
       else warn('restoredWithLoss', `${restored}. ${loss}; ${lastWrite}`)
       return true
