@@ -5,7 +5,7 @@ import { ACCIDENT_MUTANTS } from './accident-mutants.ts'
 import { ARCHIVING_MUTANTS } from './archiving-mutants.ts'
 import { inFile } from './mutant-rows.ts'
 import { SEAT_MUTANTS } from './seat-mutants.ts'
-import { SPREAD_MUTANTS } from './spreading.ts'
+import { SPREAD_MUTANTS } from './spread-mutants.ts'
 
 export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   ...inFile('decide.ts', [

@@ -167,7 +167,7 @@ export class TestMembers {
 }
 
 function isReady({ state }: EmbeddedMember): boolean {
-  return state?.isReady === true && state.status.featureLevel === state.status.knownFeatureLevel
+  return state.isReady && state.status.featureLevel === state.status.knownFeatureLevel
 }
 
 function configsOf({ count, directory, ports, settings }: MembersOptions): MemberConfig[] {

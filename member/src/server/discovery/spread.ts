@@ -11,11 +11,14 @@ export function spreadBetter(
 ): readonly Report[] | undefined {
   // A voter of 0.5.0 names no node, and may be placed well already.
   if (current.some(({ node }) => node === undefined)) return undefined
-  const disks = (voters: readonly Report[]): number => voters.filter((one) => one.keepsDisk).length
   return (['zone', 'node'] as const)
     .map((unit) => takeMinorities(ranked, unit, current.length))
     .filter((voters) => voters.length === current.length && disks(voters) >= disks(current))
     .find((voters) => survivesMore(survivalOf(voters), survivalOf(current)))
+}
+
+function disks(voters: readonly Report[]): number {
+  return voters.filter(({ keepsDisk }) => keepsDisk).length
 }
 
 /** Takes up to `count` instances, and from each zone or node no more than that many voters can lose. */
