@@ -195,6 +195,17 @@ export const ARCHIVING = {
     await expectWait(platform, 'inUse', AFTER_SILENCE_MS)
   },
 
+  async 'a cluster that restarts with another key withdraws its end mark'(platform) {
+    const bucket = await begin(platform, ALONE)
+    const [first] = platform.running
+    await platform.stop([first])
+    first.settings = { ...first.settings, keys: [archiveKey(new Uint8Array(32))] }
+    first.start()
+    await platform.settle(AT_ONCE_MS)
+    expectWarning(platform, 'archive/KEY_MISSING')
+    platform.expect('the mark is withdrawn', !hasEnded(bucket.contents.timelines[0]!))
+  },
+
   async 'the time after an orderly stop is no lag'(platform) {
     const bucket = await begin(platform, ALONE)
     const [first] = platform.running

@@ -180,6 +180,9 @@ export class LogFollower {
       const batches = last && batchesOf(last, await readLogContent(this.#options, last))
       for (const batch of batches ?? []) ({ end } = batch)
     } catch (err) {
+      // The cluster goes on although it cannot archive, so the timeline must not look complete.
+      if (isFailure(err, 'KEY_MISSING', 'BACKUP_TOO_NEW'))
+        await writer.removeMarks(({ kind }) => kind === 'end')
       if (!isFailure(err, 'BACKUP_DAMAGED')) throw err
       log.error({ detail: err.message }, 'the last file is damaged, taking a new base')
       writer.isSuspect = true
