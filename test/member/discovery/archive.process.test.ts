@@ -74,13 +74,14 @@ test('a lone instance completes its encrypted archive however it ends, and can t
   const platform = new Platform()
   writeFileSync(join(platform.folder, 'key'), newSecret())
   const environment = { ...IN_DIRECTORY, RAFTBASE_ENCRYPTION_KEY_FILE: 'key' }
-  for (const manner of MANNERS) {
+  for (const manner of [...MANNERS, 'closeAndExit'] as const) {
     const lone = { manner, environment: { ...environment, RAFTBASE_DISCOVER: '' } }
     await platform.stop(await platform.start([lone]))
   }
   await platform.start([{ environment }])
   await platform.expectNothingLost()
-  expect(platform.output.match(/It stopped in order/g)).toHaveLength(MANNERS.length)
+  expect(platform.output.match(/It stopped in order/g)).toHaveLength(MANNERS.length + 1)
+  expect(platform.output).not.toContain('before the archive is complete')
 })
 
 test('a rewind takes instances to a time or a snapshot, and repeats no revision', async () => {

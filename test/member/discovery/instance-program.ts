@@ -52,4 +52,5 @@ if (manner !== 'unhandled') {
   await counting
   if (manner === 'exit') process.exit(0)
   await cluster.close()
+  if (manner === 'closeAndExit') process.exit(0)
 }

@@ -26,7 +26,7 @@ interface InstanceOptions {
   readonly dataDir?: string
   readonly host?: string
   /** The program closes the cluster, calls `process.exit`, or has no signal handler. */
-  readonly manner?: 'close' | 'exit' | 'unhandled'
+  readonly manner?: 'close' | 'closeAndExit' | 'exit' | 'unhandled'
   readonly environment?: NodeJS.ProcessEnv
   /** The file with another release of the library. */
   readonly library?: string

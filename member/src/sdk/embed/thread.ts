@@ -37,14 +37,17 @@ export interface ThreadData {
   /** True if others who open the data directory may use this member. */
   readonly isShared?: boolean
   readonly archive?: ArchiveChoice | undefined
+  /** The thread sets this cell to 1 once the process need not wait for the archive. */
+  readonly archiveFinished?: Int32Array | undefined
   readonly managed?: ManagedThreadData
   readonly unmanaged?: UnmanagedThreadData
   readonly test?: TestThreadData
 }
 
 const port = parentPort!
-const { config, logLevel, predecessorWaitMs, isShared, archive, managed, unmanaged, test } =
+const { config, logLevel, predecessorWaitMs, isShared, managed, unmanaged, test } =
   workerData as ThreadData
+const { archive, archiveFinished } = workerData as ThreadData
 const outbox = new Outbox<FromMember>(port)
 const stopping = new AbortController()
 const levels = new LogLevels()
@@ -71,7 +74,7 @@ async function run(opened: { archive?: LoneArchive }): Promise<void> {
   }
   port.on('message', (batch: unknown[] | HostRequest | FinishRequest) => {
     if (Array.isArray(batch)) for (const message of unpack<ToMember>(batch)) serve(message)
-    else if (batch !== 'resume' && 'finished' in batch) void finishArchive(opened.archive, batch)
+    else if (batch === 'finishArchive') void finishArchive(opened.archive)
     else void host?.request(batch)
   })
   const attempt = host ? await host.elected(config, stopping.signal) : { predecessorWaitMs }
@@ -109,10 +112,10 @@ async function run(opened: { archive?: LoneArchive }): Promise<void> {
   outbox.send({ type: 'stopped' })
 }
 
-async function finishArchive(lone: LoneArchive | undefined, { finished }: FinishRequest) {
+async function finishArchive(lone: LoneArchive | undefined): Promise<void> {
   // A guest in this process may be blocked by the exit, so nothing waits for the guests.
   void host?.drain()
-  if ((await lone?.finish()) !== false) Atomics.store(finished, 0, 1)
+  if ((await lone?.finish()) !== false) Atomics.store(archiveFinished!, 0, 1)
 }
 
 function servingCalls(member: RunningMember, stop: () => void): (message: ToMember) => void {
@@ -180,6 +183,8 @@ async function runThread(): Promise<void> {
     outbox.send({ type: 'refused', error: serializeError(error) })
   }
   opened.archive?.close()
+  // The program may exit before it learns that this thread has ended.
+  if (archiveFinished !== undefined) Atomics.store(archiveFinished, 0, 1)
   outbox.flush()
   parts?.end()
   // This lets the thread end. Deno's port has no `close`.

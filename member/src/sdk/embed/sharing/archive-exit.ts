@@ -5,22 +5,18 @@ import type { Worker } from 'node:worker_threads'
 import { pause, systemTimers } from '../../../../../lib/clock.ts'
 import { ARCHIVE_INCOMPLETE, ARCHIVING_MS_MAX } from '../../../server/discovery/leaving.ts'
 import { warnAtExit } from '../../warnings.ts'
-import { beforeProcessEnd, sharedCell, untilSet } from '../process/process-end.ts'
+import { beforeProcessEnd, untilSet } from '../process/process-end.ts'
 
 const POLL_MS = 20
 
-/** The thread sets the cell to 1 once the archive is complete. */
-export interface FinishRequest {
-  readonly finished: Int32Array
-}
+export type FinishRequest = 'finishArchive'
 
-export function finishArchiveBeforeExit(thread: Worker): void {
+export function finishArchiveBeforeExit(thread: Worker, finished: Int32Array): void {
   let isOver: (() => boolean) | undefined
   let hasReturned = false
-  const finished = sharedCell()
   const isDone = (): boolean => {
     if (hasReturned) return true
-    if (isOver === undefined) thread.postMessage({ finished } satisfies FinishRequest, [])
+    if (isOver === undefined) thread.postMessage('finishArchive' satisfies FinishRequest, [])
     isOver ??= untilSet(finished, ARCHIVING_MS_MAX)
     hasReturned = isOver()
     if (hasReturned && Atomics.load(finished, 0) === 0) warnAtExit(ARCHIVE_INCOMPLETE)

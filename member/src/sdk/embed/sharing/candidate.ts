@@ -4,6 +4,7 @@
 import type { Worker } from 'node:worker_threads'
 import { startMemberThread, type ThreadOptions } from '../member-thread.ts'
 import type { ToMember } from '../port-messages.ts'
+import { sharedCell } from '../process/process-end.ts'
 import { finishArchiveBeforeExit } from './archive-exit.ts'
 import { pauseBeforeExit } from './exit-pause.ts'
 import type { HostNotice, HostRequest } from './host.ts'
@@ -19,9 +20,10 @@ export class Candidate {
   #waiting = Promise.withResolvers<undefined>()
 
   constructor(options: ThreadOptions, receive: (batch: readonly unknown[]) => void) {
-    const thread = startMemberThread({ ...options, isShared: true })
+    const archiveFinished = options.archive && sharedCell()
+    const thread = startMemberThread({ ...options, isShared: true, archiveFinished })
     this.thread = thread
-    if (options.archive !== undefined) finishArchiveBeforeExit(thread)
+    if (archiveFinished !== undefined) finishArchiveBeforeExit(thread, archiveFinished)
     let error: unknown
     thread.on('error', (thrown) => (error = thrown))
     this.#exited = new Promise((resolve) => thread.once('exit', (code) => resolve({ code, error })))
