@@ -246,6 +246,24 @@ export const JOB_SCENARIOS = {
     removeOnComplete: { age: 2 },
   }),
 
+  'in an outage, a worker closes after one timeout': scripted(async (world) => {
+    const connection = new Connection(world.start(RULES, { timeoutMs: 5000 }).store)
+    const backend = backendOf(connection, { name: 'q', options: {}, role: 'worker' })
+    backend.on('error', () => undefined)
+    await producer(world).add()
+    const job = (await backend.moveToActive('token'))[0] as MinimalJob
+    const [member] = world.programs.cluster.members
+    member!.stop()
+    await world.sleep(1000)
+    const startMs = world.nowMs
+    connection.interrupt()
+    await backend.moveToCompleted(job, 1, true, 'token', false).catch(codeOf)
+    await backend.moveToFailed(job, 'timeout', true, 'token', false).catch(codeOf)
+    await connection.close(false)
+    check('nobody is held up', world.nowMs - startMs < 7000, world.nowMs - startMs)
+    member!.start()
+  }),
+
   'in an outage, workers emit errors and are not ready': scripted(async (world) => {
     const [member] = world.programs.cluster.members
     const old = worker(world)

@@ -11,6 +11,8 @@ const CLIENT_TTL_SECONDS = 30
 /** Shorter failures, such as an election, are no error. */
 const OUTAGE_MS = 4000
 const RENEWAL = { everyMs: 10_000, timeoutMs: 5000, afterFailureMs: 2000 }
+/** BullMQ follows a failed call with the next step of its close within this time. */
+const FOLLOW_UP_MS = 250
 
 export class Connection {
   readonly store: Store
@@ -24,6 +26,7 @@ export class Connection {
   readonly #unfinished = new Set<Promise<unknown>>()
   #blocking = newController()
   #listing: Promise<void> | undefined
+  #timedOut: { readonly error: RaftbaseError; readonly atMs: number } | undefined
 
   constructor(store: Store) {
     this.store = store
@@ -53,10 +56,18 @@ export class Connection {
 
   /** Runs a call that `close` waits for. Later calls work too, as on a shared Redis connection. */
   async track<T>(call: () => Promise<T>): Promise<T> {
+    if (this.#hasGivenUp) throw outage(this.#timedOut!.error)
     const result = call()
     this.#unfinished.add(result)
     try {
       return await result
+    } catch (error) {
+      if (codeOf(error) === 'TIMEOUT' || codeOf(error) === 'OUTCOME_UNKNOWN')
+        this.#timedOut = {
+          error: error as RaftbaseError,
+          atMs: this.store.host.clock.monotonicMs(),
+        }
+      throw error
     } finally {
       this.#unfinished.delete(result)
     }
@@ -76,8 +87,14 @@ export class Connection {
   }
 
   close(isForced: boolean): Promise<void> {
-    this.closing ??= this.#close(isForced)
+    this.closing ??= this.#close(isForced || this.#hasGivenUp)
     return this.closing
+  }
+
+  /** True if a closing worker's call has just timed out. Its next steps would each wait as long. */
+  get #hasGivenUp(): boolean {
+    if (this.#timedOut === undefined || !this.blocking.aborted) return false
+    return this.store.host.clock.monotonicMs() - this.#timedOut.atMs < FOLLOW_UP_MS
   }
 
   async #close(isForced: boolean): Promise<void> {
