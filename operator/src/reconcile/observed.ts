@@ -17,7 +17,7 @@ import type {
 } from '../api/certificates.ts'
 import type { ClientUser, RotationPhase } from '../api/clients.ts'
 import type { LingeringPod } from '../api/job-pod.ts'
-import type { KubeNode, Selector } from '../api/kube-node.ts'
+import type { KubeNode, Selector, Toleration } from '../api/kube-node.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import type { RenderOptions } from '../resources/render.ts'
@@ -124,7 +124,8 @@ export interface PodFacts {
   /** RFC 3339. */
   readonly createdAt?: string
   readonly node?: string
-  readonly toleratesCordon?: true
+  /** These include the tolerations that an admission webhook has added. */
+  readonly tolerations?: readonly Toleration[]
   readonly ip?: string
   /** True if the container's arguments enable TLS for its API. */
   readonly isSecure?: boolean

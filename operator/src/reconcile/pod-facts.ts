@@ -6,7 +6,7 @@ import { defined } from '../../../lib/defined.ts'
 import type { TerminationMessage } from '../../../lib/process/termination-message.ts'
 import { EVICTABLE_ANNOTATION } from '../api/clients.ts'
 import { causeIn, isDivergence } from '../api/crash-log.ts'
-import { CORDON, isTolerated, type Toleration } from '../api/kube-node.ts'
+import type { Toleration } from '../api/kube-node.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
   CERTIFICATES_NOTIFIED_ANNOTATION,
@@ -118,11 +118,11 @@ function factsOf(pod: KubeObject): Omit<PodFacts, 'ordinal'> {
     ...defined({
       createdAt: pod.metadata.creationTimestamp,
       node: spec.nodeName,
+      tolerations: spec.tolerations,
       ip: status.podIP,
       peerUrl: memberFlagOf(own, '-advertise-peer-url')?.replace('$(POD_NAME)', name),
     }),
     ...(annotations?.[EVICTABLE_ANNOTATION] === undefined ? {} : { isEvictable: true }),
-    ...(isTolerated(CORDON, spec.tolerations) && { toleratesCordon: true }),
     ...(isSecure ? { isSecure } : {}),
     ...applicationFacts(annotations?.[VERSION_ANNOTATION], own, container),
     isTerminating: deletionTimestamp !== undefined,
@@ -272,7 +272,7 @@ export function leanPod({ apiVersion, kind, metadata, ...rest }: KubeObject): Ku
     metadata,
     spec: {
       nodeName,
-      tolerations: tolerations?.filter((one) => isTolerated(CORDON, [one])),
+      tolerations,
       containers: containers.map(({ name, image, args, env, resources }) => ({
         name,
         image,

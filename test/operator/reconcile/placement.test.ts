@@ -9,8 +9,9 @@ import {
 } from '../../../operator/src/api/kube-node.ts'
 import { KubeError } from '../../../operator/src/kube/errors.ts'
 import { gatherFacts } from '../../../operator/src/reconcile/facts/facts.ts'
-import { volumeMisfitOf } from '../../../operator/src/reconcile/placement/fit.ts'
+import { openNodes, volumeMisfitOf } from '../../../operator/src/reconcile/placement/fit.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
+import { leanPod, readPod } from '../../../operator/src/reconcile/pod-facts.ts'
 import { Topology } from '../../../operator/src/reconcile/topology.ts'
 import { FakeApiStore } from '../../support/fake-api-store.ts'
 import { SimApi } from '../crash/sim-api.ts'
@@ -39,14 +40,14 @@ const apartFrom = (cluster: string) => {
 }
 
 /** The members run in the zones a, a and b, and a node in zone c is free. */
-function misfitOf(
+function factsOf(
   volume: keyof typeof VOLUMES,
   scheduling: object,
   taints: KubeNode['taints'] = [],
   pod = {},
 ) {
   const claim = { 0: { nodeTerms: VOLUMES[volume] } }
-  const observed = observationOf({ story: '', spec: { scheduling }, claim, pod: { 0: pod } })
+  const observed = observationOf({ story: '', spec: { scheduling }, claim, pod })
   const nodes = ['a', 'a', 'b', 'c'].map((zone, index) => {
     const name = `node-${index}`
     return {
@@ -56,7 +57,11 @@ function misfitOf(
       taints,
     }
   })
-  const facts = gatherFacts({ ...observed, topology: { nodes } })
+  return gatherFacts({ ...observed, topology: { nodes } })
+}
+
+function misfitOf(...scene: Parameters<typeof factsOf>) {
+  const facts = factsOf(...scene)
   return volumeMisfitOf(facts, facts.members[0]!)?.kind
 }
 
@@ -86,7 +91,24 @@ test('a taint or a cordon counts only for a local volume, and only if it is not 
   ])
   expect(misfitOf('zonal', {}, [CORDON])).toBeUndefined()
   expect(misfitOf('local', { tolerations: [{ operator: 'Exists' }] }, taints)).toBeUndefined()
-  expect(misfitOf('local', {}, [CORDON], { toleratesCordon: true })).toBeUndefined()
+  expect(misfitOf('local', {}, [CORDON], { 0: { tolerations: [CORDON] } })).toBeUndefined()
+})
+
+test('a toleration from a webhook counts, unless a current pod shows that it is gone', () => {
+  const taints = [{ key: 'dedicated', effect: 'NoSchedule' }]
+  const metadata = { name: 'demo-0', uid: 'a' }
+  const cached = leanPod({ apiVersion: 'v1', kind: 'Pod', metadata, spec: { tolerations: taints } })
+  const current = { tolerations: readPod('demo', cached)?.tolerations }
+  const old = { ...current, revision: 'old' }
+  const outcomes = [old, current, {}].map((last) => {
+    const facts = factsOf('local', {}, taints, { 0: old, 1: old, 2: last })
+    return [volumeMisfitOf(facts, facts.members[0]!)?.kind, openNodes(facts, []).length]
+  })
+  expect(outcomes).toEqual([
+    [undefined, 0],
+    [undefined, 4],
+    ['taint', 0],
+  ])
 })
 
 test('a forbidden list of nodes leaves the zones unknown, and is not repeated at once', async () => {

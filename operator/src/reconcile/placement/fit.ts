@@ -11,11 +11,12 @@ import {
   listIn,
   matchesAny,
   type Selector,
+  type Toleration,
 } from '../../api/kube-node.ts'
 import { clusterLabels } from '../../api/labels.ts'
-import type { RaftCluster } from '../../api/raft-cluster.ts'
 import type { Facts } from '../facts/facts.ts'
 import type { MemberView } from '../facts/members.ts'
+import { updateRevision } from '../operations/revision.ts'
 
 export interface Misfit {
   readonly kind: 'cordon' | 'taint' | 'rule'
@@ -51,9 +52,10 @@ export function nodesBeside(facts: Facts, { name }: MemberView): readonly KubeNo
 
 /** Returns the nodes that accept a member with a new volume, while the others run on `others`. */
 export function openNodes(facts: Facts, others: readonly KubeNode[]): readonly KubeNode[] {
-  const brokenRule = rulesOf(facts, others, () => true)
+  const tolerations = tolerationsOf(facts)
+  const brokenRule = rulesOf(facts, others, tolerations, () => true)
   return (facts.observed.topology?.nodes ?? []).filter(
-    (node) => node.isReady && !taintOf(facts.cluster, node) && brokenRule(node) === undefined,
+    (node) => node.isReady && !taintOf(node, tolerations) && brokenRule(node) === undefined,
   )
 }
 
@@ -66,12 +68,14 @@ export function volumeMisfitOf(facts: Facts, member: MemberView): Misfit | undef
   if (terms.length === 0) return undefined
   const isOnNode = isLocal(terms)
   // An autoscaler may add any kind of node to a volume's zone, so only rules about zones bind it.
-  const brokenRule = rulesOf(facts, others, (key) => isOnNode || /(zone|region)$/.test(key))
+  const counts = (key: string) => isOnNode || /(zone|region)$/.test(key)
+  const tolerations = tolerationsOf(facts, member)
+  const brokenRule = rulesOf(facts, others, tolerations, counts)
   const misfits = topology.nodes
     .filter((node) => matchesAny(node, terms))
     .map((node): Misfit | undefined => {
       const tie = `its volume ties it to ${isOnNode ? `node ${node.name}` : 'one zone'}, which`
-      const taint = isOnNode ? taintOf(facts.cluster, node, member) : undefined
+      const taint = isOnNode ? taintOf(node, tolerations) : undefined
       if (taint?.key === CORDON.key) return { kind: 'cordon', message: `${tie} is cordoned` }
       const rule = brokenRule(node)
       if (rule) return { kind: 'rule', message: `${tie} spec.scheduling.${rule} rules out` }
@@ -88,19 +92,26 @@ function suspectedMisfitOf(facts: Facts, member: MemberView): Misfit | undefined
   return { kind: 'rule', message }
 }
 
-/** A webhook may have added a toleration, with which a moved member could return to its node. */
-function taintOf({ spec }: RaftCluster, { taints }: KubeNode, member?: MemberView) {
-  return taints.find(
-    (taint) =>
-      !isTolerated(taint, spec.scheduling.tolerations) &&
-      !(taint.key === CORDON.key && member?.pod?.toleratesCordon),
-  )
+/**
+ * Only pods show the tolerations that a webhook adds. An outdated pod may also have some that the
+ * spec has dropped, so it counts only for its own restart, and only until a current pod exists.
+ */
+function tolerationsOf(facts: Facts, member?: MemberView): readonly Toleration[] {
+  const revision = updateRevision(facts)
+  const current = facts.observed.pods.filter((pod) => revision && pod.revision === revision)
+  const pods = current.length > 0 ? current : [member?.pod]
+  return [facts.cluster.spec.scheduling, ...pods].flatMap((one) => one?.tolerations ?? [])
+}
+
+function taintOf({ taints }: KubeNode, tolerations: readonly Toleration[]) {
+  return taints.find((taint) => !isTolerated(taint, tolerations))
 }
 
 /** Returns a function that names the field which rules a node out, by the labels that count. */
 function rulesOf(
   { cluster, observed }: Facts,
   others: readonly KubeNode[],
+  tolerations: readonly Toleration[],
   counts: (label: string) => boolean,
 ): (node: KubeNode) => string | undefined {
   const { scheduling, podMetadata } = cluster.spec
@@ -120,7 +131,7 @@ function rulesOf(
         key in node.labels &&
         (nodeAffinityPolicy === 'Ignore' ||
           (matchesAny(node, selector) && matchesAny(node, terms))) &&
-        (nodeTaintsPolicy !== 'Honor' || taintOf(cluster, node) === undefined)
+        (nodeTaintsPolicy !== 'Honor' || taintOf(node, tolerations) === undefined)
       const counted = others.filter(isEligible)
       const eligible = observed.topology?.nodes.filter(isEligible) ?? []
       const domains = new Map(
