@@ -200,6 +200,7 @@ export const CONDITION_REASONS = {
     'ArchiveGap',
     'ClockSkew',
     'ArchiveForked',
+    'RestoreOverridden',
   ],
   Degraded: [
     'AsExpected',

@@ -95,6 +95,7 @@ export const EVENT_REASONS = [
   'ArchiveGap',
   'ClockSkew',
   'ArchiveForked',
+  'RestoreOverridden',
   'Paused',
   'Resumed',
   'Deleting',

@@ -182,6 +182,18 @@ test('a cluster that started empty beside an archive with data says so', async (
   expect(fixture.status).toMatchObject({ problem: 'ArchiveForked', archive: { otherHistories } })
 })
 
+test('a leftover spec.bootstrap is a problem while it overrides restoreOnCreate', async () => {
+  const fixture = await ArchiveFixture.running()
+  const bootstrap = { restore: { url: 'https://example.org/demo.snap' } }
+  const backup = { ...VOLUME, archive: { restoreOnCreate: true } }
+  expect((await fixture.reconcile(4, { edit: { ...ON, bootstrap } })).reason).toBe('Archiving')
+  const { events } = await fixture.reconcile(4, { edit: { backup, bootstrap } })
+  expect(events).toEqual(['RestoreOverridden'])
+  expect(fixture.status).toMatchObject({ phase: 'Healthy', problem: 'RestoreOverridden' })
+  expect((await fixture.reconcile(2, { edit: { backup } })).actions).toEqual([])
+  expect(fixture.status?.problem).toBeUndefined()
+})
+
 test('only restoreOnCreate tells the archiver of a recovery', async () => {
   const fixture = await ArchiveFixture.running()
   const recovery = { requestId: 'a', phase: 'Completed', message: '', startedAt: NOW } as const

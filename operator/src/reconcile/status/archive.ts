@@ -262,7 +262,17 @@ function assessReport(report: ArchiveReport, cluster: RaftCluster): Finding {
   }
   if (gapCount > 0 && lastGap !== undefined) return failing('ArchiveGap', gapText(lastGap))
   const message = `the archive follows the cluster in timeline ${report.timeline}`
-  return forkFinding(report, cluster) ?? { type, status: 'True', reason: 'Archiving', message }
+  const warning = forkFinding(report, cluster) ?? overrideFinding(cluster)
+  return warning ?? { type, status: 'True', reason: 'Archiving', message }
+}
+
+/** A rebuild cannot tell a leftover `spec.bootstrap` from a new choice, so this warns before it. */
+function overrideFinding({ spec }: RaftCluster): Finding | undefined {
+  if (spec.backup?.archive?.restoreOnCreate !== true || restoresOnCreate(spec)) return undefined
+  const message =
+    'spec.bootstrap overrides spec.backup.archive.restoreOnCreate, so a cluster that is created from this manifest ' +
+    'does not continue from its archive, which may have newer data: remove spec.bootstrap from the manifest and apply it, which restarts nothing'
+  return { type, status: 'True', reason: 'RestoreOverridden', message }
 }
 
 /** The condition stays True, because the cluster's own writes are being archived. */

@@ -72,7 +72,7 @@ const PROBLEMS: readonly ProblemReasons[] = [
     'ClockSkew',
   ],
   ['StorageReady', 'QuotaTooLarge'],
-  ['ArchiveHealthy', 'ArchiveForked'],
+  ['ArchiveHealthy', 'ArchiveForked', 'RestoreOverridden'],
 ]
 
 /** Returns undefined if nothing needs attention. */
