@@ -69,6 +69,17 @@ test('an archiver that is stopped stores the rest of the log', async () => {
   expect(await rig.hashAt(LATEST)).toBe(rig.hashes.get(3))
 })
 
+test.for([0, 500])('a stop stores what was read from a cluster silent for %i ms', async (ms) => {
+  const rig = await ArchiveRig.started({ intervalMs: 60_000 })
+  await rig.write(2)
+  rig.cluster.readLog = () => new Promise(() => undefined)
+  await rig.pass(ms)
+  expect(await rig.hashAt(LATEST)).not.toBe(rig.hashes.get(3))
+  rig.archiver.stop()
+  await rig.pass(1)
+  expect(await rig.hashAt(LATEST)).toBe(rig.hashes.get(3))
+})
+
 test('nothing is stored without the key, and a rotated key leaves everything readable', async () => {
   const [old, next] = [archiveKey(Buffer.alloc(32, 1)), archiveKey(Buffer.alloc(32, 2))]
   const rig = await ArchiveRig.started({}, [old])

@@ -183,7 +183,7 @@ export class Archiver {
 
   async #follow(): Promise<number> {
     if (this.#finishingSinceMs !== undefined && this.isEstablished) this.#follower.hurry()
-    const hasMore = await this.#follower.step()
+    const hasMore = await this.#follower.step(this.#stopping.signal)
     if (!hasMore) await this.#maybeMark()
     const skewMs = this.#follower.seen?.skewMs ?? 0
     const isSkewed = Math.abs(skewMs) > SKEW_MS_MAX
@@ -217,6 +217,8 @@ export class Archiver {
 
   /** The caller limits the time, by aborting source and store. */
   async #drain(): Promise<void> {
+    // Members that are stopped at the same time may stay silent for all of that time.
+    await this.#follower.flush()
     do this.#follower.hurry()
     while (await this.#follower.step())
   }

@@ -79,12 +79,20 @@ export class LogFollower {
     this.#storedAtMs = -Infinity
   }
 
-  /** Resolves with true if more can be read immediately. A failed step can be repeated. */
-  async step(): Promise<boolean> {
+  /** Stores what has been read, without asking the cluster. No step may be under way. */
+  async flush(): Promise<void> {
+    if (this.#following?.entries.length) await this.#store(this.#following)
+  }
+
+  /**
+   * Resolves with true if more can be read immediately. A failed step can be repeated. `signal` ends
+   * the wait for the next page.
+   */
+  async step(signal?: AbortSignal): Promise<boolean> {
     const { clock, policy } = this.#options
     const following = this.#following ?? (await this.#open())
     const askedAtMs = clock.monotonicMs()
-    const page = await this.#readPage(following).catch(async (error: unknown) => {
+    const page = await this.#awaitPage(following, signal).catch(async (error: unknown) => {
       // These may be the last entries that the cluster ever gives.
       await this.#store(following)
       throw error
@@ -108,6 +116,14 @@ export class LogFollower {
     }
     if (page.head.index === following.stored.index) this.completeAtMs = askedAtMs
     return page.entries.length > 0 && !following.read.isHead
+  }
+
+  #awaitPage(following: Following, signal: AbortSignal | undefined): Promise<LogPage> {
+    const { promise, resolve, reject } = Promise.withResolvers<LogPage>()
+    const onAbort = (): void => reject(signal?.reason)
+    signal?.addEventListener('abort', onAbort)
+    this.#readPage(following).then(resolve, reject)
+    return promise.finally(() => signal?.removeEventListener('abort', onAbort))
   }
 
   async #readPage(following: Following | undefined): Promise<LogPage> {
