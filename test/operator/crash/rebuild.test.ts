@@ -52,6 +52,7 @@ test.each([
   ['STORAGE_UNREACHABLE', 'no answer', 'try again'],
   ['POINT_AMBIGUOUS', 'two histories', 'pointInTime.timeline'],
   ['POINT_UNAVAILABLE', 'traces of data, but no base to restore', 'try again'],
+  ['KEY_MISSING', 'another key', 'spec.backup.archive.encryptionKeySecretRef'],
   ['CONFIG_INVALID', '-if-abandoned: is not a flag', 'needs spec.version 0.6.0'],
 ] as const)('%s creates nothing until a person decides', async (code, detail, remedy) => {
   const world = new ClusterSimulation({ seed: 1, spec: ASKS })

@@ -343,6 +343,10 @@ function remedyOf(
   { cluster, observed }: Facts,
   { code, cure }: Extract<JobResult, { result: 'failed' }>,
 ): string {
+  if (code === 'KEY_MISSING') {
+    const parent = observed.isRestoreImplied ? 'backup.archive' : 'bootstrap.restore.pointInTime'
+    return `put the archive's key into the Secret of spec.${parent}.encryptionKeySecretRef`
+  }
   if (observed.isRestoreImplied !== true) {
     return cure.replace(/(?<= )--?timeline\b/, 'spec.bootstrap.restore.pointInTime.timeline')
   }
