@@ -15,6 +15,7 @@ import {
   RESTORE_JOB_LABEL,
 } from '../api/labels.ts'
 import { restoresOnCreate } from '../api/archive.ts'
+import { isMove } from '../api/move.ts'
 import { restoreCheckName, restoreJobName, upgradeBackupName } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import {
@@ -155,7 +156,7 @@ function stateOf(job: KubeObject): JobFacts['state'] {
  * A namespace-scoped operator may not read StorageClasses. It then cannot tell, and returns false.
  */
 async function isClassMissing(
-  { spec }: RaftCluster,
+  { spec, status }: RaftCluster,
   claims: readonly ClaimFacts[],
   { api, signal }: ReadContext,
 ): Promise<boolean> {
@@ -163,7 +164,10 @@ async function isClassMissing(
   const mayMove = claims.some(
     (claim) => claim.storageClassName !== name || claim.isNotExpandable === true,
   )
-  if (name === undefined || !mayMove) return false
+  // A move is recorded in the status before it removes its member.
+  const isMoveDue =
+    isMove(status.operation) || status.notices?.some(({ reason }) => reason === 'MoveBlocked')
+  if (name === undefined || !(mayMove || isMoveDue)) return false
   try {
     return (await api.get(STORAGE_CLASSES, { namespace: '', name }, { signal })) === undefined
   } catch (error) {

@@ -236,6 +236,7 @@ export interface ClaimFacts {
   /** RFC 3339. */
   readonly createdAt?: string
   readonly storageClassName?: string
+  readonly deletedAt?: string
   /** The requested size, followed by the actual one. */
   readonly request?: string
   readonly capacity?: string

@@ -353,6 +353,7 @@ export function readClaim(cluster: string, claim: KubeObject): ClaimFacts | unde
       volume: volumeName,
       clusterUid: annotations?.[CLUSTER_UID_ANNOTATION],
       createdAt: creationTimestamp,
+      deletedAt: deletionTimestamp,
       storageClassName,
       request: resources?.requests?.storage,
       capacity: capacity?.storage,

@@ -250,6 +250,17 @@ test('a drained member keeps its volume until there is a node without a member',
   await drains.endsOn(['a1', 'b1', 'c2'])
 })
 
+test.each([[[]], [['c1']]])('a move waits for its StorageClass (drained: %j)', async (drained) => {
+  const spec = { ...QUICK, storage: { storageClassName: 'gone' } }
+  const world = await startedOn([...OLD, 'c2'], { spec })
+  await new Drains(world).begin(...drained).wait(20)
+  const before = uidsOf(world)
+  world.annotate({ 'raftbase.io/move': 'demo-2@1' })
+  await world.runSteps(40)
+  expect(noticesOf(world)).toMatch(/^MoveBlocked: demo-2 .*StorageClass gone does not exist/)
+  expect([uidsOf(world), world.members.raft!.voters.length]).toEqual([before, 3])
+})
+
 test('a move that is withdrawn before the removal changes nothing', async () => {
   const world = await startedOn([...OLD, 'c2'], { spec: AUTOMATIC })
   const before = uidsOf(world)

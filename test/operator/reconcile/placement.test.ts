@@ -15,7 +15,7 @@ import { leanPod, readPod } from '../../../operator/src/reconcile/pod-facts.ts'
 import { Topology } from '../../../operator/src/reconcile/topology.ts'
 import { FakeApiStore } from '../../support/fake-api-store.ts'
 import { SimApi } from '../crash/sim-api.ts'
-import { observationOf } from '../support/observation.ts'
+import { EARLIER, NOW, observationOf } from '../support/observation.ts'
 
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution'
 const where = (key: string, operator: string, ...values: string[]) => [
@@ -109,6 +109,26 @@ test('a toleration from a webhook counts, unless a current pod shows that it is 
     [undefined, 4],
     ['taint', 0],
   ])
+})
+
+test.each([
+  ['a dead node', { isTerminating: true, endsBy: EARLIER }, NOW, /node node-2/, 'MemberDown'],
+  ['another pod', 'absent', EARLIER, /describe pvc data-demo-2/, 'MemberDown'],
+  ['nothing', 'absent', NOW, /to be gone$/, undefined],
+] as const)('a move whose old claim is kept by %s says so', (_, pod, deletedAt, words, problem) => {
+  const move = { type: 'ResizeStorage', member: 'demo-2', volume: 'old', toReplicas: 3 } as const
+  const observed = observationOf({
+    story: '',
+    roster: ['0', '1'],
+    podCount: 3,
+    pod: { 2: pod },
+    member: { 2: 'silent' },
+    claim: { 2: { uid: 'old', isTerminating: true, deletedAt } },
+    statusEdit: { operation: { ...move, step: 'PrepareVolume', startedAt: NOW } },
+  })
+  const { status } = plan(observed)
+  expect(status.operation?.message).toMatch(words)
+  expect(status.problem).toBe(problem)
 })
 
 test('a forbidden list of nodes leaves the zones unknown, and is not repeated at once', async () => {

@@ -35,6 +35,8 @@ interface MemberEvidence {
 const KILLED_RECENTLY_SECONDS = 600
 /** A pod disappears moments after its grace period, unless no kubelet is there to terminate it. */
 const ENDED_SECONDS = 30
+/** A deleted claim normally disappears within this time, which includes the stop of its pod. */
+const RELEASED_SECONDS = 60
 /** A new container normally responds within this time. */
 const LISTENS_SECONDS = 20
 
@@ -137,6 +139,18 @@ function isPastGracePeriod(observed: Observed, { endsBy }: PodFacts): boolean {
 /** True if the pod's node cannot terminate or start it. */
 export function isStuck(observed: Observed, pod: PodFacts): boolean {
   return failedNodeOf(observed, pod) !== undefined || isPastGracePeriod(observed, pod)
+}
+
+/** Says what keeps a deleted claim, unless it can be expected to disappear by itself. */
+export function whyClaimStays(observed: Observed, claim: ClaimFacts): string | undefined {
+  const { name, ordinal, deletedAt } = claim
+  if (deletedAt === undefined) return undefined
+  const pod = observed.pods.find((one) => one.ordinal === ordinal)
+  if (pod?.node !== undefined) {
+    return pod.isTerminating && isStuck(observed, pod) ? terminatingText(observed, pod) : undefined
+  }
+  if (secondsSince(observed, deletedAt) < RELEASED_SECONDS) return undefined
+  return `delete every pod, even a completed one, that \`kubectl describe pvc ${name} -n ${observed.cluster.metadata.namespace}\` lists under "Used By"`
 }
 
 function withNode(observed: Observed, pod: PodFacts, message: string): string {

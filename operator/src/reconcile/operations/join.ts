@@ -11,6 +11,7 @@ import { isOverdue } from './deadline.ts'
 import type { MemberView } from '../facts/members.ts'
 import type { Facts } from '../facts/facts.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
+import { whyClaimStays } from '../facts/member-problem.ts'
 import type { RosterEntry } from '../facts/roster.ts'
 import { replicasOf } from './wanted.ts'
 import { isUnschedulable } from '../placement/due-moves.ts'
@@ -87,7 +88,7 @@ function prepare(facts: Facts, newMember: NewMember, { pod, claim }: Found): Adv
   }
   const view = facts.views.find((one) => one.name === name)
   const state = view?.report?.state === 'parked' ? view.report.dataDirectory.state : undefined
-  if (claim.isTerminating) return removePod(pod, name)
+  if (claim.isTerminating) return removePod(pod, name, whyClaimStays(facts.observed, claim))
   if (state === 'Fresh' && view?.isFresh === true && claim.uid !== operation.volume) {
     return undefined
   }
@@ -127,10 +128,11 @@ function isShutOut(facts: Facts, view: MemberView | undefined): boolean {
 }
 
 /** A deleted claim disappears only when no pod uses it. */
-function removePod(pod: PodFacts | undefined, name: string): Advance {
+function removePod(pod: PodFacts | undefined, name: string, obstacle?: string): Advance {
   const step = 'PrepareVolume'
   if (pod === undefined || pod.isTerminating) {
-    return waiting(step, 'waiting for its old volume to be gone', name)
+    const why = obstacle === undefined ? '' : `: ${obstacle}`
+    return waiting(step, `waiting for its old volume to be gone${why}`, name)
   }
   const reason = 'it gets a new volume'
   const action = { type: 'replacePod', name, uid: pod.uid, reason } as const

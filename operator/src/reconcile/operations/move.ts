@@ -49,6 +49,9 @@ export function obstacleOf(facts: Facts, move: Move): string | undefined {
   if (electorate.voters === 1 && !healthy) {
     return 'it has the only copy of the data and must run first, so uncordon or repair its node'
   }
+  if (observed.isClassMissing === true) {
+    return `StorageClass ${cluster.spec.storage.storageClassName} does not exist, so create it or correct spec.storage.storageClassName`
+  }
   return whyNoNode(facts, move)
 }
 

@@ -3,6 +3,7 @@
 import { CAUGHT_UP_ENTRIES } from '../../../../lib/health.ts'
 import { conditionOf, type FindingOf } from '../../api/conditions.ts'
 import { corruptAlarmOf } from '../facts/freeze.ts'
+import { whyClaimStays } from '../facts/member-problem.ts'
 import { STARTING_REASONS, describeMembers, type MemberView } from '../facts/members.ts'
 import type { Model } from '../steps/model.ts'
 import { applicationHealth, rollbackText } from './application.ts'
@@ -24,6 +25,9 @@ export function membersHealthy(model: Model): FindingOf<'MembersHealthy'> {
   }
   const full = outOfSpace(model)
   if (unhealthy.length === 0 && full === undefined) {
+    const absent = whyNotBack(model)
+    if (absent !== undefined)
+      return { type, status: 'False', reason: 'MemberDown', message: absent }
     const ofPrograms = applicationHealth(model)
     if (ofPrograms !== undefined) return ofPrograms
     const behind = laggards(model)
@@ -49,6 +53,13 @@ export function membersHealthy(model: Model): FindingOf<'MembersHealthy'> {
     reason: isPlanned ? 'Updating' : worstReasonOf(unhealthy),
     message,
   }
+}
+
+/** A member that was removed to get a new volume is no voter, but the cluster still lacks it. */
+function whyNotBack({ observed, work: { operation } }: Model): string | undefined {
+  const claim = observed.claims.find(({ uid }) => uid === operation?.volume)
+  const why = claim && whyClaimStays(observed, claim)
+  return why && `${operation?.member} cannot join again until its old volume is gone: ${why}`
 }
 
 /**
