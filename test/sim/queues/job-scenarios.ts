@@ -246,6 +246,18 @@ export const JOB_SCENARIOS = {
     removeOnComplete: { age: 2 },
   }),
 
+  'a worker that has a job is ready, although its first read is late': scripted(async (world) => {
+    await producer(world).add()
+    const { kv, store } = world.start(RULES)
+    kv.get = (key, options) =>
+      world.sleep(key === LAYOUT.head ? 20_000 : 0).then(() => world.kv.get(key, options))
+    const ready = worker(world, { store }).backend.waitUntilReady()
+    check(
+      'nobody is held up',
+      (await Promise.race([ready.then(() => true), world.sleep(5000)])) === true,
+    )
+  }),
+
   'in an outage, a worker closes after one timeout': scripted(async (world) => {
     const connection = new Connection(world.start(RULES, { timeoutMs: 5000 }).store)
     const backend = backendOf(connection, { name: 'q', options: {}, role: 'worker' })

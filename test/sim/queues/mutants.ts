@@ -209,7 +209,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: 'queue-ready-too-early',
     what: 'a worker is ready without its cluster',
     file: `${BULLMQ}/connection.ts`,
-    from: '[this.ready, promise, read]',
+    from: '[this.ready, promise, reached]',
     to: '[this.ready, promise]',
     caughtBy: ['nothing is silent'],
     seedsMax: 1,

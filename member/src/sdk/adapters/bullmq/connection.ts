@@ -23,6 +23,7 @@ export class Connection {
   /** Resolves once the cluster is open, and after `announce` only once the queues can be read. */
   ready: Promise<unknown>
   readonly #closed = new AbortController()
+  readonly #answered = Promise.withResolvers<void>()
   readonly #unfinished = new Set<Promise<unknown>>()
   #blocking = newController()
   #listing: Promise<void> | undefined
@@ -60,7 +61,9 @@ export class Connection {
     const result = call()
     this.#unfinished.add(result)
     try {
-      return await result
+      const value = await result
+      this.#answered.resolve()
+      return value
     } catch (error) {
       if (codeOf(error) === 'TIMEOUT' || codeOf(error) === 'OUTCOME_UNKNOWN')
         this.#timedOut = {
@@ -82,7 +85,9 @@ export class Connection {
       lane: this,
       timeoutStartsAt: this.#closed.signal,
     })
-    this.ready = Promise.all([this.ready, promise, read])
+    // BullMQ awaits readiness before it completes a job, so a worker that has one must be ready.
+    const reached = Promise.race([read, this.#answered.promise])
+    this.ready = Promise.all([this.ready, promise, reached])
     this.ready.catch(() => undefined)
   }
 
