@@ -14,6 +14,7 @@ import { Batch } from './batch.ts'
 import type { CallOptions } from './channel.ts'
 import { ClientSession } from './client-session.ts'
 import { isAwaited, KeyOrder, type KeyUse } from './key-order.ts'
+import { LargeReads } from './large-reads.ts'
 import { EXPIRING_PUT, EXPIRING_TXN, expiringTxnOf, INCREMENT, type Method } from './methods.ts'
 import { countTime, type QueueOptions, QueueTimeouts, silenceMsOf } from './queue-timeouts.ts'
 import { isBlocked, isOpen, isRead, moveTo, type QueuedCall, type Route } from './queued-call.ts'
@@ -64,6 +65,7 @@ export class CallQueue {
   readonly #endOfTurn: (send: () => void) => void
   readonly #order = new KeyOrder<QueuedCall>((call) => this.#start(call))
   readonly #backlog = new Backlog()
+  readonly #largeReads = new LargeReads()
   readonly #turnRoom: Room = { free: 32, single: 0 }
   readonly #backlogRoom: Room = { free: 16, single: 1 / 16 }
   #writeCount = 0
@@ -155,7 +157,8 @@ export class CallQueue {
 
   #start(call: QueuedCall): void {
     if (call.state !== 'waiting') return
-    this.#free.push(call)
+    if (call.route === 'single' && call.sendCount > 0 && isRead(call)) this.#largeReads.add(call)
+    else this.#free.push(call)
     this.#schedule()
   }
 
@@ -177,6 +180,7 @@ export class CallQueue {
     }
     this.#turnSerial = this.#callCount
     this.#sendTurn()
+    if (!this.#largeReads.isEmpty) this.#sendLargeReads()
     while (!this.#backlog.isEmpty && this.#hasRoom(this.#backlogRoom)) {
       const shipment = this.#newShipment()
       this.#backlog.offer((call) => this.#maybeAdd(shipment, call))
@@ -199,6 +203,15 @@ export class CallQueue {
     for (const call of free)
       if (isOpen(call) && !this.#maybeAdd(shipment, call)) this.#backlog.add(call)
     this.#ship(shipment, this.#turnRoom)
+  }
+
+  #sendLargeReads(): void {
+    for (const call of this.#largeReads.take()) {
+      void this.#sendSingly(call, this.#turnRoom).then((response) => {
+        this.#largeReads.ended(response)
+        this.#schedule()
+      })
+    }
   }
 
   #hasRoom({ free }: Room): boolean {
@@ -256,17 +269,21 @@ export class CallQueue {
     return places.map(({ call }) => call!)
   }
 
-  async #sendSingly(call: QueuedCall, room: Room): Promise<void> {
+  /** Resolves with the response, if there is one. */
+  async #sendSingly(call: QueuedCall, room: Room): Promise<unknown> {
     this.#markSent(call)
     room.free -= room.single
+    let response: unknown
     try {
-      this.#succeed(call, await this.#requestOf(call))
+      response = await this.#requestOf(call)
+      this.#succeed(call, response)
     } catch (error) {
       const hasFallback = call.fallback !== undefined && call.route !== 'fallback'
       if (hasFallback && hasCode(error, 'LEVEL_UNSUPPORTED')) this.#wait(call, 'fallback')
       else this.#fail(call, error)
     }
     this.#release(room, room.single)
+    return response
   }
 
   #requestOf(call: QueuedCall): Promise<unknown> {
