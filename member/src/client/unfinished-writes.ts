@@ -52,6 +52,13 @@ export class UnfinishedWrites {
     return this.#count === 0 ? undefined : (this.#finishing ??= this.#wait())
   }
 
+  /** Waits as `finish` does, for a program that may go on writing afterwards. */
+  async drain(): Promise<void> {
+    await this.finish()
+    this.#finishing = undefined
+    this.#failedCount = 0
+  }
+
   async #wait(): Promise<number> {
     for (let waitedMs = 0; waitedMs < BACKLOG_MS_MAX; waitedMs += PERIOD_MS) {
       const before = this.#count + this.#failedCount

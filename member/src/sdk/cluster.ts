@@ -379,9 +379,20 @@ export class Cluster {
    * })
    */
   // oxlint-disable-next-line typescript/no-explicit-any -- an `apply` without types must compile
-  async machine<State, Command = any, Result = unknown>(
+  machine<State, Command = any, Result = unknown>(
     definition: MachineDefinition<State, Command, Result>,
     options: MachineReadOptions = {},
+  ): Promise<Machine<State, Command, Result>> {
+    const target = (definition as typeof definition | undefined)?.name
+    return runUntraced(this.#rpc, { name: 'machine', target, options }, () =>
+      this.openMachine(definition, options),
+    )
+  }
+
+  /** @internal */
+  protected async openMachine<State, Command, Result>(
+    definition: MachineDefinition<State, Command, Result>,
+    options: MachineReadOptions,
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
     const host = reportingTo(processWarnings(), definition.name)

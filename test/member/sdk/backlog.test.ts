@@ -48,6 +48,31 @@ test.each([
   },
 )
 
+test('a burst of large reads waits in the queue, where its timeout is extended', async () => {
+  const { program, kv } = await start(4)
+  await Promise.all([kv.put('a', new Uint8Array(400_000)), program.pass(ROUND_MS)])
+  const { clock } = program.rpc
+  // The link carries ten values a second, and what it has not delivered in ten seconds is lost.
+  let freeAtMs = 0
+  program.intercept = async (_method, send) => {
+    freeAtMs = Math.max(freeAtMs, clock.monotonicMs()) + 100
+    const delayMs = freeAtMs - clock.monotonicMs()
+    await program.rpc.pause(delayMs)
+    return delayMs > 10_000 ? LOST : send()
+  }
+  const burst = outcomeOf(Promise.all(times(200, () => kv.get('a').then(Boolean))).then(Boolean))
+  await program.pass(21_000)
+  expect(burst).toEqual({ value: true })
+})
+
+test('after a wait that gave up, as in a failed leave, close still waits for writes', async () => {
+  const { program, kv, warnings } = await start(4)
+  program.once('Batch', (send) => program.rpc.pause(4000).then(send))
+  await Promise.all([kv.put('a', ''), program.rpc.unfinished.drain(), program.pass(5000)])
+  await Promise.all([kv.put('a', ''), program.cluster.close(), program.pass(2000)])
+  expect(warnings).toEqual([])
+})
+
 test('a backlog beyond its bound fails with one warning, and is no outage', async () => {
   const { program, warnings, set } = await start(3)
   const burst = Promise.allSettled(times(200, () => set('a')))

@@ -213,7 +213,8 @@ test('work that returns keeps its partition, and work that throws restarts ever 
   const group = new Group()
   const failure = new Error('broken')
   await group.join(2, { work: ({ partition }) => (partition === 1 ? Promise.reject(failure) : 0) })
-  await group.pass(8000)
+  // Three delays take at most 7 seconds, and four at least 7.5.
+  await group.pass(7300)
   expect(group.starts.map(({ partition }) => partition)).toEqual([0, 1, 1, 1, 1])
   expect(new Set(group.starts.map(({ token }) => token)).size).toBe(4)
   expect(group.running()).toEqual([0])

@@ -8,6 +8,7 @@ import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { RpcClient, type ClientDependencies, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
 import { endOfTurn } from '../../client/end-of-turn.ts'
 import type { CallOptions } from '../../client/channel.ts'
+import { BACKLOG_MS_MAX } from '../../client/queue-timeouts.ts'
 import { Cluster } from '../cluster.ts'
 import type { Credentials } from '../../client/credentials.ts'
 import { type Account, withLogin } from '../../client/login.ts'
@@ -22,6 +23,7 @@ import { checkDefinition, type MachineDefinition } from '../machine/definition.t
 import { CallTimeout } from '../call-timeout.ts'
 import { idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
 import { CALL_VALIDATORS, checkOptions } from '../options.ts'
+import { runUntraced } from '../tracing/calls.ts'
 import type { Warn } from '../warnings.ts'
 import { warner } from '../warnings.ts'
 import { guarded, logLine, type MemberLogger } from './logger.ts'
@@ -132,9 +134,9 @@ export class EmbeddedMember extends Cluster {
   }
 
   /** @internal */
-  override async machine<State, Command, Result>(
+  protected override async openMachine<State, Command, Result>(
     definition: MachineDefinition<State, Command, Result>,
-    options: MachineReadOptions = {},
+    options: MachineReadOptions,
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
     checkOptions('machine', options, MACHINE_READ_VALIDATORS)
@@ -176,7 +178,11 @@ export class EmbeddedMember extends Cluster {
    * @example
    * await member.leave()
    */
-  async leave(options: CallOptions = {}): Promise<void> {
+  leave(options: CallOptions = {}): Promise<void> {
+    return runUntraced(this.#rpc, { name: 'leave', options }, () => this.#leaveOnce(options))
+  }
+
+  async #leaveOnce(options: CallOptions): Promise<void> {
     checkOptions('leave', options, CALL_VALIDATORS)
     this.#leaving ??= this.#leave(options).catch((error: unknown) => {
       this.#leaving = undefined
@@ -190,7 +196,7 @@ export class EmbeddedMember extends Cluster {
   /** @internal */
   protected override remove(id: string, timeout: CallTimeout): Promise<void> {
     const isOwn = id === this.#state?.status.memberId
-    return isOwn ? this.leave(timeout.call) : super.remove(id, timeout)
+    return isOwn ? this.#leaveOnce(timeout.call) : super.remove(id, timeout)
   }
 
   /**
@@ -245,6 +251,8 @@ export class EmbeddedMember extends Cluster {
     try {
       const members = await listMembers(rpc, timeout.call)
       const id = idToRemove(members, this.#state?.status.memberId ?? this.name)
+      await this.#drainWrites(options)
+      timeout.extended()
       // Locks are released first, because a removed member cannot forward lease revocations.
       await Promise.all([this.locks.suspend(), this.registration.suspend()])
       if (this.#state?.status.role === 'leader') {
@@ -262,6 +270,15 @@ export class EmbeddedMember extends Cluster {
     // The member marks its data directory as removed, and then stops by itself.
     await rpc.pause(LEAVE_STEP_MS, this.locks.closed)
     await this.close()
+  }
+
+  /** The removal keeps half of a timeout that the program has chosen. */
+  async #drainWrites({ timeoutMs = Infinity, signal }: CallOptions): Promise<void> {
+    const drained = new AbortController()
+    void this.#rpc.unfinished.drain().then(() => drained.abort())
+    const ended = signal === undefined ? drained.signal : AbortSignal.any([drained.signal, signal])
+    await this.#rpc.pause(Math.min(timeoutMs / 2, BACKLOG_MS_MAX), ended)
+    signal?.throwIfAborted()
   }
 
   #receive(message: FromMember): void {

@@ -1,7 +1,8 @@
 // Saves the state of the member that a program calls as a file, the same one that `raftbase snapshot save`
 // writes. The member streams it with backpressure, so the program never holds all of it.
 
-import { statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
+import { link } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { randomId } from '../../../../lib/prng.ts'
@@ -19,6 +20,7 @@ import {
   type Validators,
   NAME,
 } from '../options.ts'
+import { runUntraced } from '../tracing/calls.ts'
 import { CODES, type Status } from '../../net/grpc/status.ts'
 import { DiskFileSystem } from '../../store/wal/disk.ts'
 import { savePortableSnapshot } from '../../store/wal/portable-snapshot.ts'
@@ -49,8 +51,38 @@ const SNAPSHOT_VALIDATORS: Validators<SnapshotOptions> = {
   ...CALL_VALIDATORS,
 }
 
-export async function saveSnapshot(
-  member: { readonly rpc: RpcClient; readonly warn: (fields: object, message: string) => void },
+const EXISTS = 'exists: choose another path, or pass overwrite: true'
+
+interface Source {
+  readonly rpc: RpcClient
+  readonly warn: (fields: object, message: string) => void
+}
+
+/** Renames through a hard link, so that only one of several concurrent saves gets the name. */
+class NonReplacingFileSystem extends DiskFileSystem {
+  override async rename(from: string, to: string): Promise<void> {
+    try {
+      await link(from, to)
+    } catch {
+      if (existsSync(to)) throw pathError(to, EXISTS)
+      // Some file systems have no hard links. Any other cause fails the rename too.
+      return super.rename(from, to)
+    }
+    await this.unlink(from)
+  }
+}
+
+export function saveSnapshot(
+  member: Source,
+  path: string,
+  options: SnapshotOptions,
+): Promise<SavedSnapshot> {
+  const call = { name: 'saveSnapshot', options }
+  return runUntraced(member.rpc, call, () => save(member, path, options))
+}
+
+async function save(
+  member: Source,
   givenPath: string,
   options: SnapshotOptions,
 ): Promise<SavedSnapshot> {
@@ -59,13 +91,10 @@ export async function saveSnapshot(
   const path = resolve(givenPath)
   const replaces = options.overwrite === true
   const problem = problemOf(path, replaces)
-  if (problem !== undefined) {
-    const details = { field: 'path', file: path }
-    throw new RaftbaseError('INVALID_ARGUMENT', `${path} ${problem}`, { details })
-  }
+  if (problem !== undefined) throw pathError(path, problem)
   const temporary = `${path}.${randomId()}.part`
   const { bytes, digest } = await savePortableSnapshot({
-    fs: new DiskFileSystem(),
+    fs: replaces ? new DiskFileSystem() : new NonReplacingFileSystem(),
     path,
     temporary,
     replaces,
@@ -75,13 +104,18 @@ export async function saveSnapshot(
   return { path, bytes, digest }
 }
 
+function pathError(path: string, problem: string): RaftbaseError {
+  const details = { field: 'path', file: path }
+  return new RaftbaseError('INVALID_ARGUMENT', `${path} ${problem}`, { details })
+}
+
 function problemOf(path: string, replaces: boolean): string | undefined {
   try {
     statSync(dirname(path))
     const found = statSync(path, { throwIfNoEntry: false })
     if (found === undefined) return undefined
     if (!found.isFile()) return 'is not a regular file: give the path of a file'
-    return replaces ? undefined : 'exists: choose another path, or pass overwrite: true'
+    return replaces ? undefined : EXISTS
   } catch (error) {
     return `cannot be written: create its directory or check the permissions (${String(error)})`
   }

@@ -23,7 +23,7 @@ const PENDING_MAX = 2
 /** A program requests a trim of the history whenever it has appended this many bytes. */
 const TRIM_EVERY_BYTES = 512 * 1024
 /** A member needs a moment to free the memory of trimmed history. */
-const SWEEP_MS = 50
+const SWEEP_BACKOFF = { baseMs: 100, maxMs: 800 }
 const RECLAIMS_MAX = 4
 
 interface CheckpointsOptions extends MachineParts {
@@ -206,6 +206,7 @@ export class Checkpoints {
   /** Runs `write`. If the store is full, it frees the machine's obsolete data and retries. */
   async withFreeSpace<T>(write: () => Promise<T>): Promise<T> {
     const { rpc, signal } = this.#options
+    const backoff = rpc.backoff(SWEEP_BACKOFF)
     for (let attempt = 0; ; attempt++) {
       try {
         return await write()
@@ -214,7 +215,7 @@ export class Checkpoints {
       }
       this.#reclaiming ??= this.#reclaim().finally(() => (this.#reclaiming = undefined))
       await this.#reclaiming
-      await rpc.pause(SWEEP_MS * 2 ** attempt, signal)
+      await rpc.pause(backoff.nextMs(), signal)
     }
   }
 

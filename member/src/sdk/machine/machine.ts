@@ -29,6 +29,7 @@ import {
   type Validators,
 } from '../options.ts'
 import { followsFromClose } from '../own-close.ts'
+import { named } from '../tracing/call-errors.ts'
 import { runCall } from '../tracing/calls.ts'
 
 /** A program that could not fire a timer retries after this time. */
@@ -247,10 +248,11 @@ export class Machine<State, Command, Result> {
     options: SubscribeOptions = {},
   ): AsyncIterableIterator<AppliedCommand<Command, Result>> {
     checkOptions('subscribe', options, { signal: CALL_VALIDATORS.signal })
-    this.#aborter.signal.throwIfAborted()
+    const call = { name: 'machine.subscribe', target: this.name, options }
+    if (this.#aborter.signal.aborted) throw named(this.#aborter.signal.reason, call)
     const { signal } = options
     const onAbort = (): void => subscription.cancel({ error: signal?.reason })
-    const subscription = new Subscription<AppliedCommand<Command, Result>>(() => {
+    const subscription = new Subscription<AppliedCommand<Command, Result>>(call, () => {
       this.#subscriptions.delete(subscription)
       signal?.removeEventListener('abort', onAbort)
     })

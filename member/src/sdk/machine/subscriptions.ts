@@ -2,6 +2,7 @@
 // ends the subscription with an error. A slow reader never blocks the machine.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { type Call, named } from '../tracing/call-errors.ts'
 
 const WAITING_MAX = 100_000
 const WAITING_BYTES_MAX = 64 * 1024 * 1024
@@ -27,6 +28,7 @@ export interface AppliedCommand<Command, Result> {
 }
 
 export class Subscription<T> implements AsyncIterableIterator<T, undefined> {
+  readonly #call: Call
   readonly #onEnd: () => void
   #incoming: { readonly value: T; readonly bytes: number }[] = []
   /** These are older than the incoming ones, and the oldest is last. */
@@ -36,7 +38,8 @@ export class Subscription<T> implements AsyncIterableIterator<T, undefined> {
   #failure: { readonly error: unknown } | undefined
   #changed: PromiseWithResolvers<void> | undefined
 
-  constructor(onEnd: () => void) {
+  constructor(call: Call, onEnd: () => void) {
+    this.#call = call
     this.#onEnd = onEnd
   }
 
@@ -52,7 +55,7 @@ export class Subscription<T> implements AsyncIterableIterator<T, undefined> {
         this.#bytes -= first.bytes
         return { done: false, value: first.value }
       }
-      if (this.#failure !== undefined) throw this.#failure.error
+      if (this.#failure !== undefined) throw named(this.#failure.error, this.#call)
       if (this.#isOver) return { done: true, value: undefined }
       this.#changed ??= Promise.withResolvers()
       await this.#changed.promise

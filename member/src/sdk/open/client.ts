@@ -62,9 +62,10 @@ export class OpenedClient extends ConnectedCluster {
     return saveSnapshot({ rpc: this.#rpc, warn }, path, options)
   }
 
-  override async machine<State, Command, Result>(
+  /** @internal */
+  protected override async openMachine<State, Command, Result>(
     definition: MachineDefinition<State, Command, Result>,
-    options: MachineReadOptions = {},
+    options: MachineReadOptions,
   ): Promise<Machine<State, Command, Result>> {
     checkDefinition(definition)
     checkOptions('machine', options, MACHINE_READ_VALIDATORS)

@@ -17,6 +17,7 @@ import {
   type Validator,
   type Validators,
 } from '../options.ts'
+import { runUntraced } from '../tracing/calls.ts'
 import { COUNT, partitionOf } from './balance.ts'
 import { Participant } from './participant.ts'
 import type { HeldPartition } from './runs.ts'
@@ -34,7 +35,7 @@ export interface PartitionsOptions {
   /**
    * Receives the errors of the work, and without a partition those that keep this instance from
    * getting partitions, such as NO_SPACE. By default they become the process warning
-   * RAFTBASE_PARTITION_ERROR. Failed work restarts after 1 second, which doubles up to 30.
+   * RAFTBASE_PARTITION_ERROR. Failed work restarts within 1 second, which doubles up to 30.
    */
   readonly onError?: ((error: unknown, partition: number | undefined) => void) | undefined
 }
@@ -88,7 +89,13 @@ export class Partitions {
    * const { address, isSelf } = await carts.ownerOf('ada')
    * if (!isSelf) await fetch(`${address}/carts/ada`)
    */
-  async ownerOf(key: Key, options: CallOptions = {}): Promise<Instance> {
+  ownerOf(key: Key, options: CallOptions = {}): Promise<Instance> {
+    return runUntraced(this.#rpc, { name: 'ownerOf', target: key, options }, () =>
+      this.#ownerOf(key, options),
+    )
+  }
+
+  async #ownerOf(key: Key, options: CallOptions): Promise<Instance> {
     checkArgument('ownerOf', 'key', key, KEY)
     checkOptions('ownerOf', options, CALL_VALIDATORS)
     const { signal, timeoutMs = TIMEOUT_MS } = options

@@ -1,6 +1,7 @@
 // Starts and stops the work for the partitions that this instance owns. A partition may be released
 // only once its work has ended or has outlasted the handover's bound.
 
+import type { Backoff } from '../../../../lib/backoff.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { RpcClient } from '../../client/rpc-client.ts'
 import { keyBytes } from '../entry.ts'
@@ -10,9 +11,9 @@ import { Keys } from '../keys.ts'
 import { isLockLost, type Loss, lossError, mayFollowFromLoss } from '../lock-loss.ts'
 import type { Ownership } from './table.ts'
 
-const RESTART_MS_MIN = 1000
 /** Work that has run for this long before it fails is restarted after the shortest delay again. */
 const RESTART_MS_MAX = 30_000
+const RESTART_BACKOFF = { baseMs: 1000, maxMs: RESTART_MS_MAX }
 
 /** The argument of the work for one partition. */
 export interface HeldPartition extends Held {
@@ -47,8 +48,8 @@ export class Runs {
   readonly #runs = new Map<string, Run>()
   /** The keys whose work is running, perhaps for an ownership that is lost. */
   readonly #busy = new Set<string>()
-  /** The last delay before a restart, by partition. */
-  readonly #restartMs = new Map<number, number>()
+  /** The delays before restarts, by partition. */
+  readonly #backoffs = new Map<number, Backoff>()
 
   constructor(rpc: RpcClient, settings: RunSettings, onChange: () => void) {
     this.#rpc = rpc
@@ -157,13 +158,13 @@ export class Runs {
   async #restart(run: Run, error: unknown, begunMs: number): Promise<void> {
     const { partition } = run.ownership
     const hasRecovered = this.#rpc.clock.monotonicMs() - begunMs >= RESTART_MS_MAX
-    const lastMs = hasRecovered ? 0 : (this.#restartMs.get(partition) ?? 0)
-    const delayMs = Math.min(Math.max(RESTART_MS_MIN, 2 * lastMs), RESTART_MS_MAX)
-    this.#restartMs.set(partition, delayMs)
+    const backoff = this.#backoffs.get(partition) ?? this.#rpc.backoff(RESTART_BACKOFF)
+    this.#backoffs.set(partition, backoff)
+    if (hasRecovered) backoff.reset()
     run.state = 'failed'
     run.work.abort(error)
     this.#settings.report(error, partition)
-    await this.#rpc.pause(delayMs, run.stopped.signal)
+    await this.#rpc.pause(backoff.nextMs(), run.stopped.signal)
     run.state = 'stopped'
     this.#onChange()
   }

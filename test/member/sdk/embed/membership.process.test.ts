@@ -185,3 +185,38 @@ test.runIf(process.platform === 'linux')(
   },
   180_000,
 )
+
+test('leave completes the writes that were begun before it', async () => {
+  const first = await alone('n1')
+  await using n1 = await startMember(first)
+  await using n2 = await startMember({ ...(await alone('n2')), join: String(first.clientUrl) })
+  // These steps outlast a removal.
+  const written = n2.kv.transaction(async (tx) => {
+    for (let i = 0; i < 30; i++) await n2.kv.put('step', i, SLOW)
+    tx.put('a', 'last')
+  }, SLOW)
+  await Promise.all([written, n2.leave(SLOW)])
+  expect([(await n1.kv.get('a', SLOW)).value, await namesAt(n1)]).toEqual(['last', ['n1']])
+}, 180_000)
+
+test('one of two saves gets a path, and the errors of long calls name them', async () => {
+  const settings = await alone('n1')
+  await using n1 = await startMember(settings)
+  const directory = dirname(String(settings.dataDir))
+  const save = () => n1.saveSnapshot(join(directory, 'same.snap'), SLOW)
+  const saves = await Promise.allSettled([save(), save()])
+  expect(saves.filter(({ status }) => status === 'rejected')).toMatchObject([
+    { reason: { code: 'INVALID_ARGUMENT', call: 'saveSnapshot' } },
+  ])
+  expect(readdirSync(directory).filter((name) => name.includes('.snap'))).toEqual(['same.snap'])
+  await expect(n1.leave(SLOW)).rejects.toMatchObject({ code: 'MEMBERSHIP_UNSAFE', call: 'leave' })
+
+  const definition = { name: 'm', version: 1, initial: () => ({}), apply: () => 0 }
+  const machine = await n1.machine(definition, SLOW)
+  const jobs = await n1.partitions('jobs', 1, () => undefined)
+  await n1.close()
+  machine.close()
+  expect(() => machine.subscribe()).toThrow(/^machine\.subscribe: /)
+  await expect(n1.machine(definition)).rejects.toMatchObject({ call: 'machine', key: 'm' })
+  await expect(jobs.ownerOf('a')).rejects.toThrow(/^ownerOf: /)
+}, 180_000)

@@ -282,7 +282,8 @@ test('the first timer is always the earliest', () => {
 
 test('an unread subscription yields its buffered commands and then an error', async () => {
   let isOver = false
-  const subscription = new Subscription<number>(() => (isOver = true))
+  const call = { name: 'machine.subscribe', options: {} }
+  const subscription = new Subscription<number>(call, () => (isOver = true))
   for (const n of [1, 2, 3]) subscription.push(n, 32 * 2 ** 20)
   const read = [await subscription.next(), await subscription.next()]
   expect([isOver, ...read.map(({ value }) => value)]).toEqual([true, 1, 2])
