@@ -180,7 +180,8 @@ export class CallQueue {
     }
     this.#turnSerial = this.#callCount
     this.#sendTurn()
-    if (!this.#largeReads.isEmpty) this.#sendLargeReads()
+    if (!this.#largeReads.isEmpty)
+      for (const call of this.#largeReads.take()) void this.#sendLargeRead(call)
     while (!this.#backlog.isEmpty && this.#hasRoom(this.#backlogRoom)) {
       const shipment = this.#newShipment()
       this.#backlog.offer((call) => this.#maybeAdd(shipment, call))
@@ -205,13 +206,9 @@ export class CallQueue {
     this.#ship(shipment, this.#turnRoom)
   }
 
-  #sendLargeReads(): void {
-    for (const call of this.#largeReads.take()) {
-      void this.#sendSingly(call, this.#turnRoom).then((response) => {
-        this.#largeReads.ended(response)
-        this.#schedule()
-      })
-    }
+  async #sendLargeRead(call: QueuedCall): Promise<void> {
+    this.#largeReads.ended(await this.#sendSingly(call, this.#turnRoom))
+    this.#schedule()
   }
 
   #hasRoom({ free }: Room): boolean {

@@ -97,6 +97,23 @@ export function errorOf({ status, isUnsent = false, cause }: Reply): RaftbaseErr
   return new RaftbaseError(code, hint ?? meaning, { details, cause })
 }
 
+/**
+ * Rewords an error, and keeps its stack. When a whole burst times out, capturing and formatting a
+ * stack for each call would block the program for seconds.
+ */
+export function reworded(
+  error: RaftbaseError,
+  ...wording: ConstructorParameters<typeof RaftbaseError>
+): RaftbaseError {
+  const limit = Error.stackTraceLimit
+  // Unlike an assignment, this does not throw under --frozen-intrinsics.
+  Reflect.set(Error, 'stackTraceLimit', undefined)
+  const copy = new RaftbaseError(...wording)
+  Reflect.set(Error, 'stackTraceLimit', limit)
+  copy.stack = String(error.stack).replace(error.message, () => copy.message)
+  return copy
+}
+
 export function hasReason(error: unknown, reason: (typeof NAMED_REASONS)[number]): boolean {
   return error instanceof RaftbaseError && error.details['reason'] === reason
 }

@@ -3,6 +3,7 @@
 
 import { RaftbaseError } from '../../../lib/errors.ts'
 import type { CallOptions } from './channel.ts'
+import { reworded } from './failures.ts'
 import { isBlocked, isRead, type QueuedCall } from './queued-call.ts'
 import { type Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
 
@@ -98,7 +99,7 @@ export class QueueTimeouts {
     const waitedFor = isLeaderless ? 'leader' : queuedMs > sentMs ? 'queue' : 'answer'
     const times = ` (${queuedMs} ms in this program's queue, ${sentMs} ms on the way)`
     const message = error.message + (queuedMs < MENTIONED_MS ? '' : times)
-    return new RaftbaseError(code, message, {
+    return reworded(error, code, message, {
       cause,
       details: { ...error.details, waitedFor, queuedMs, sentMs },
     })

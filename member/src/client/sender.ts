@@ -8,7 +8,7 @@ import { RaftbaseError } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { CODES } from '../net/grpc/status.ts'
 import type { Channel } from './channel.ts'
-import { becauseLeaderless, errorOf } from './failures.ts'
+import { becauseLeaderless, errorOf, reworded } from './failures.ts'
 import type { Method } from './methods.ts'
 import { type CallVerdict, decideRetry, leavesDoubt } from './retries.ts'
 
@@ -114,7 +114,7 @@ export function timerMsOf(leftMs: number): number | undefined {
 function withCode(code: 'OUTCOME_UNKNOWN' | 'TIMEOUT', cause: RaftbaseError): RaftbaseError {
   const reason = cause.details['reason'] ?? (cause.code === 'NO_LEADER' ? 'noLeader' : undefined)
   const details = defined({ reason })
-  return new RaftbaseError(code, cause.message, { cause, details })
+  return reworded(cause, code, cause.message, { cause, details })
 }
 
 /** Returns the error for a call on something that has been closed. */

@@ -73,6 +73,15 @@ test('after a wait that gave up, as in a failed leave, close still waits for wri
   expect(warnings).toEqual([])
 })
 
+test('the timeouts of a batch keep the stack of its failure, and capture none of their own', async () => {
+  const { program, kv } = await start(4)
+  const { stackTraceLimit } = Error
+  program.intercept = async () => LOST
+  const [result] = await Promise.allSettled([kv.put('a', ''), program.pass(10_500)])
+  expect(result).toMatchObject({ reason: { stack: expect.stringContaining('errorOf') } })
+  expect(Error.stackTraceLimit).toBe(stackTraceLimit)
+})
+
 test('a backlog beyond its bound fails with one warning, and is no outage', async () => {
   const { program, warnings, set } = await start(3)
   const burst = Promise.allSettled(times(200, () => set('a')))
