@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { dial } from '../../../../member/src/client/dial.ts'
 import { MEMBER_ADD } from '../../../../member/src/client/methods.ts'
 import {
@@ -204,7 +204,14 @@ test('one of two saves gets a path, and the errors of long calls name them', asy
   await using n1 = await startMember(settings)
   const directory = dirname(String(settings.dataDir))
   const save = () => n1.saveSnapshot(join(directory, 'same.snap'), SLOW)
+  // Each save finds the path free, as when both look before either has renamed its file.
+  const disk = new DiskFileSystem()
+  const open = disk.open.bind(disk)
+  const blind = vi
+    .spyOn(DiskFileSystem.prototype, 'open')
+    .mockImplementation((path, mode) => open(mode === 'read' ? `${path}.absent` : path, mode))
   const saves = await Promise.allSettled([save(), save()])
+  blind.mockRestore()
   expect(saves.filter(({ status }) => status === 'rejected')).toMatchObject([
     { reason: { code: 'INVALID_ARGUMENT', call: 'saveSnapshot' } },
   ])
