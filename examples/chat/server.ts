@@ -148,8 +148,10 @@ app.post('/messages', requireLogin, messageLimit, async (req, res) => {
 })
 
 app.get('/messages', requireLogin, async (_req, res) => {
-  const stored = cluster.kv.list({ prefix: 'messages/' })
-  const messages = await Array.fromAsync(stored, ({ value }) => JSON.parse(value))
+  const messages: { id: number }[] = []
+  for await (const { value } of cluster.kv.list({ prefix: 'messages/' })) {
+    messages.push(JSON.parse(value))
+  }
   res.json(messages.toSorted((a, b) => a.id - b.id))
 })
 
