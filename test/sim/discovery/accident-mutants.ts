@@ -28,8 +28,8 @@ export const ACCIDENT_MUTANTS: readonly Mutant[] = [
       what: 'an instance opens while a voter is dead',
       from: '!areSound || ',
       to: '',
-      discovery: 'new instances that start together open in turn, and each has an old one killed',
-      caughtBy: ['liveness'],
+      discovery: 'a new instance does not open while a voter is frozen',
+      caughtBy: ['scenario'],
     },
     {
       name: 'open-together',

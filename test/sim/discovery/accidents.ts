@@ -65,6 +65,16 @@ async function withImportedData(platform: Platform): Promise<Instance> {
 }
 
 export const ACCIDENTS = {
+  async 'a new instance does not open while a voter is frozen'(platform) {
+    const [, frozen] = await platform.grow(3, { keepsDisk: false })
+    frozen.life!.process.pause()
+    const [next] = platform.add(1)
+    await platform.pass(10_000)
+    platform.expect('it waits', next.report!.opening === 'waiting')
+    frozen.life!.process.resume()
+    await platform.settle(5000)
+  },
+
   async 'random deploys without signals'(platform) {
     const { prng } = platform
     const voterCount = pick(prng, [3, 3, 3, 5])
