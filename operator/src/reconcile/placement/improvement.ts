@@ -17,7 +17,7 @@ import { kubeNodeOf, openNodes } from './fit.ts'
 const NODE_WEIGHT = 100
 
 export interface Improvement {
-  /** What the cluster would survive after all moves. */
+  /** The largest loss that the cluster would survive after all moves. */
   readonly survival: Survival
   readonly member: MemberView
 }

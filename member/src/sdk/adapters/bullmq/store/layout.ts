@@ -45,7 +45,7 @@ export interface JournalEntry extends Head {
   readonly previousId: string
 }
 
-/** An entry's writes to one section. They are text until somebody needs them. */
+/** An entry's writes to one section. They are text until they are first read. */
 export interface Line {
   readonly section: string
   readonly writes: readonly Write[] | string
