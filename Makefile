@@ -36,10 +36,10 @@ CLIENTS := node_modules/.cache/raftbase-clients
 # The oldest Kubernetes that the chart accepts, and the tests that use a real API server. That version refuses the CRDs of
 # 0.2.0 and 0.3.0, so it cannot test an upgrade from them.
 OLDEST_KUBERNETES := $(shell sed -n 's/^kubeVersion: ">=\(1\.[0-9]*\).*/\1/p' charts/raftbase-operator/Chart.yaml)
-API_SERVER_TESTS = $(shell git grep -l hasApiServer -- $(foreach folder,chart operator plugin,'test/$(folder)/*.process.test.ts') \
+API_SERVER_TESTS = $(shell git grep -l hasApiServer -- $(foreach folder,charts operator,'test/$(folder)/*.process.test.ts') \
   ':!*/definition-upgrade.*')
 # CI repeats only those in which the server validates our CRDs and the chart.
-VALIDATION_TESTS := $(addsuffix .process.test.ts,test/chart/installed test/operator/crd)
+VALIDATION_TESTS := $(addsuffix .process.test.ts,test/charts/installed test/operator/crd)
 # TITLES=all also runs the tests whose titles say [nightly].
 TITLE_FILTER := $(if $(filter all,$(TITLES)),--testNamePattern=.)
 
@@ -167,9 +167,9 @@ nightly-seeds:
 	@$(MAKE) sim FROM=1 SECONDS=5000
 	@$(MAKE) sim HOURS=0.2
 	@$(MAKE) sim HOURS=0.05 LIMITS=$$(date +%s)
-	@SEED=$$(date +%s) SEEDS=100 vitest run test/transport-sim
-	@SEED=$$(date +%s) SEEDS=200 vitest run test/sim/discovery -t random
-	@SEEDS=5 vitest run test/sim/discovery
+	@SEED=$$(date +%s) SEEDS=100 vitest run test/system/transport-sim
+	@SEED=$$(date +%s) SEEDS=200 vitest run test/system/sim/discovery -t random
+	@SEEDS=5 vitest run test/system/sim/discovery
 
 # This only shows that the benchmark of the library still runs and passes its checks. It saves nothing.
 nightly-bench: bundle
@@ -194,7 +194,7 @@ nightly-oldest-helm: export PATH := $(CURDIR)/node_modules/.cache/oldest-helm/bi
 nightly-oldest-helm: $(INSTALLED)
 	@helm version --short | grep -q '^v3\.17\b' || { echo 'make $@: put Helm 3.17 first on the PATH' >&2; exit 1; }
 	@$(MAKE) chart
-	@KUBEBUILDER_ASSETS= vitest run --project integration --testNamePattern=. test/chart/
+	@KUBEBUILDER_ASSETS= vitest run --project integration --testNamePattern=. test/charts/
 
 nightly-oldest-api-server:
 	@SEEDS=5 $(MAKE) test-oldest-kubernetes TITLES=all TESTS='$(API_SERVER_TESTS)'
@@ -234,7 +234,7 @@ bench-parts: bundle ## measure the codecs, HTTP/2, the key space, a large store 
 .PHONY: sim
 sim: $(INSTALLED) ## simulate whole clusters under faults; SECONDS, HOURS, SEED, FAULTS, TRACE, FROM, WORKERS, LIMITS
 	@SECONDS='$(SECONDS)' HOURS='$(HOURS)' SEED='$(SEED)' FAULTS='$(FAULTS)' TRACE='$(TRACE)' FROM='$(FROM)' \
-	  WORKERS='$(WORKERS)' LIMITS='$(LIMITS)' $(LOCKED_NODE) --import ./test/sim/mutate.ts test/sim/main.ts
+	  WORKERS='$(WORKERS)' LIMITS='$(LIMITS)' $(LOCKED_NODE) --import ./test/system/sim/mutate.ts test/system/sim/main.ts
 
 ##@ Tools that some tests need
 
@@ -242,9 +242,9 @@ sim: $(INSTALLED) ## simulate whole clusters under faults; SECONDS, HOURS, SEED,
 client-programs: $(INSTALLED)
 	@for tool in python3 go mvn; do command -v $$tool >/dev/null || { echo "cannot build etcd's clients: install $$tool" >&2; exit 1; }; done
 	@python3 -m venv $(CLIENTS)/python
-	@$(CLIENTS)/python/bin/pip install --quiet --disable-pip-version-check -r test/clients/python/requirements.txt
-	@go -C test/clients/go build -o $(CURDIR)/$(CLIENTS)/go-client .
-	@mvn -q -B -f test/clients/java/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(CLIENTS)/java
+	@$(CLIENTS)/python/bin/pip install --quiet --disable-pip-version-check -r test/system/clients/python/requirements.txt
+	@go -C test/system/clients/go build -o $(CURDIR)/$(CLIENTS)/go-client .
+	@mvn -q -B -f test/system/clients/java/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(CLIENTS)/java
 
 .PHONY: s3-server
 s3-server: $(INSTALLED) ## build the S3 server that the tests of backups run against; needs go
@@ -258,7 +258,7 @@ npm-registry: $(INSTALLED) ## install the npm registry that nightly-release publ
 
 .PHONY: h2spec
 h2spec: $(INSTALLED) ## build the HTTP/2 conformance suite that nightly-h2spec runs; needs go
-	@CGO_ENABLED=0 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-h2spec go -C test/h2spec install -trimpath tool
+	@CGO_ENABLED=0 GOBIN=$(CURDIR)/node_modules/.cache/raftbase-h2spec go -C test/system/h2spec install -trimpath tool
 
 ##@ Check and generate
 
@@ -289,8 +289,8 @@ generate: $(INSTALLED) ## regenerate codecs, alerts, the OpenAPI document, the s
 	@$(LOCKED_NODE) operator/generate-crds/main.ts
 	@$(LOCKED_NODE) member/package/settings.ts
 	@$(MAKE) reference
-	@UPDATE_GOLDEN=1 vitest run test/member/rest/openapi.test.ts test/member/config/settings-doc.test.ts test/member/cli/commands-doc.test.ts
-	@UPDATE_GOLDEN=1 vitest run test/member/rest/routes-doc.test.ts test/docs.test.ts
+	@UPDATE_GOLDEN=1 vitest run test/member/server/rest/openapi.test.ts test/member/config/settings-doc.test.ts test/member/tools/cli/commands-doc.test.ts
+	@UPDATE_GOLDEN=1 vitest run test/member/server/rest/routes-doc.test.ts test/repository/docs.test.ts
 	@UPDATE_GOLDEN=1 vitest run test/operator/generated-docs.test.ts
 
 ##@ Manual

@@ -21,7 +21,7 @@ import {
 
 const setupFiles = ['test/support/no-processes.ts']
 
-const place = ({ moduleId }: TestSpecification) => (moduleId.includes('/test/sim/') ? 0 : 1)
+const place = ({ moduleId }: TestSpecification) => (moduleId.includes('/test/system/sim/') ? 0 : 1)
 
 /** Vitest starts small files last, so the run would end with the simulator alone on one core. */
 class SimulationsFirst extends BaseSequencer {

@@ -16,15 +16,18 @@ import {
   project,
 } from './test/support/tiers.ts'
 
-const FAILPOINTS = ['test/faults/{exits,segments.nightly}.test.ts']
-const MEMORY = ['test/faults/{memory,memory-limit,client-memory}.nightly.test.ts']
-const APPLICATION = ['test/faults/application-day.nightly.test.ts']
-const SOAK = ['test/faults/soak.nightly.test.ts']
-const H2SPEC = ['test/h2spec/*.test.ts']
-const HOSTS = ['test/package/*.nightly.test.ts']
+const FAILPOINTS = ['test/system/faults/{exits,segments.nightly}.test.ts']
+const MEMORY = ['test/system/faults/{memory,memory-limit,client-memory}.nightly.test.ts']
+const APPLICATION = ['test/system/faults/application-day.nightly.test.ts']
+const SOAK = ['test/system/faults/soak.nightly.test.ts']
+const H2SPEC = ['test/system/h2spec/*.test.ts']
+const HOSTS = ['test/system/package/*.nightly.test.ts']
 const GUIDES = ['test/e2e/guides/*.test.ts']
 const RELEASE = ['test/e2e/release/*.test.ts']
-const MUTANTS = ['test/sim/mutants.nightly.test.ts', 'test/member/client/mutants.nightly.test.ts']
+const MUTANTS = [
+  'test/system/sim/mutants.nightly.test.ts',
+  'test/member/client/mutants.nightly.test.ts',
+]
 
 const env = { RAFTBASE_TEST_TIER: 'nightly' }
 /** A test that asserts a latency runs alone. */
@@ -72,7 +75,7 @@ export default defineConfig({
       }),
       project('etcd', {
         env: { RAFTBASE_TEST_SYSTEM: 'etcd' },
-        include: [...ETCD_API, 'test/etcd-command/*.process.test.ts'],
+        include: [...ETCD_API, 'test/member/tools/etcd-command/*.process.test.ts'],
       }),
       project('node-http2', {
         env: { RAFTBASE_TEST_FLAGS: '-client-http2=node' },

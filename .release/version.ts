@@ -1,5 +1,5 @@
 // Copies the version of package.json to the files that cannot read it from there: `make version`.
-// test/release/version.test.ts fails while a copy differs.
+// test/repository/release/version.test.ts fails while a copy differs.
 
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

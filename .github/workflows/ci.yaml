@@ -32,7 +32,7 @@ jobs:
         with:
           node-version: 24
           cache: npm
-      - run: make package DIST=smoke && cp test/package/programs/*.mjs smoke
+      - run: make package DIST=smoke && cp test/system/package/programs/*.mjs smoke
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: smoke

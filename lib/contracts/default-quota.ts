@@ -1,5 +1,5 @@
 // The default space quota under a memory limit, which member and operator share. docs/memory.md
-// explains the numbers, and test/faults/memory-limit.nightly.test.ts checks them.
+// explains the numbers, and test/system/faults/memory-limit.nightly.test.ts checks them.
 
 /** This is etcd's default, and ours without a memory limit. */
 export const QUOTA_BACKEND_BYTES_DEFAULT = 2 * 1024 * 1024 * 1024

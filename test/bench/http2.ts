@@ -8,7 +8,7 @@ import {
   newPutRequest,
   newRangeRequest,
 } from '../../member/src/wire/kv.gen.ts'
-import { GrpcClient } from '../etcd-api/support/grpc-client.ts'
+import { GrpcClient } from '../system/etcd-api/support/grpc-client.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 import { cpuUsBetween, processCounters } from './compare/cluster/counters.ts'
 import { inTurn } from './compare/statistics.ts'

@@ -3,8 +3,8 @@
 
 import { randomBytes, randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { EtcdClient } from '../etcd-api/support/etcd-client.ts'
-import { put } from '../etcd-api/support/operations.ts'
+import { EtcdClient } from '../system/etcd-api/support/etcd-client.ts'
+import { put } from '../system/etcd-api/support/operations.ts'
 import { inParallel } from '../support/in-parallel.ts'
 import type { MemberProcess } from '../support/process-cluster.ts'
 

@@ -4,7 +4,7 @@
 
 import type { ChildProcess } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { PartitionPrograms } from '../faults/support/partition-programs.ts'
+import { PartitionPrograms } from '../system/faults/support/partition-programs.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 import { quantile, report } from './support.ts'
 

@@ -4,7 +4,13 @@
 import { join } from 'node:path'
 import type { Browser, Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
-import { CHROMIUM, expectText, launch, openPage, screenshot } from '../console/browser.ts'
+import {
+  CHROMIUM,
+  expectText,
+  launch,
+  openPage,
+  screenshot,
+} from '../member/server/console/browser.ts'
 import { ROOT } from '../support/documents.ts'
 import { eventually } from '../support/eventually.ts'
 import { DevRun } from './dev-run.ts'

@@ -1,6 +1,6 @@
 // The base images of our container images, and how long each is maintained. There is no notice when
 // builds of an image stop: it stays available, but its vulnerabilities are no longer fixed. So the
-// dates are listed here, and test/images.nightly.test.ts checks them.
+// dates are listed here, and test/repository/images.nightly.test.ts checks them.
 
 export interface BaseImage {
   readonly name: string

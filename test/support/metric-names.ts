@@ -1,4 +1,4 @@
-// The naming convention of metrics, which test/docs.test.ts applies to every registered one.
+// The naming convention of metrics, which test/repository/docs.test.ts applies to every registered one.
 
 /** The allowed suffixes. Counters also end in `_total`: `raftbase_wal_written_bytes_total`. */
 const UNITS =

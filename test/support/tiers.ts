@@ -7,15 +7,15 @@ import { NATIVE_MODULES } from './quick-node.ts'
 export const ALL = ['test/**/*.test.ts']
 /** These replace or count what a whole process shares: its timers, its output or its memory. */
 export const ISOLATED = ['test/**/*.isolated.test.ts']
-export const SMOKE = ['test/smoke/**/*.test.ts']
+export const SMOKE = ['test/system/smoke/**/*.test.ts']
 export const CRASH_POINTS = ['test/operator/crash/**/*.test.ts']
-export const FAULTS = ['test/faults/**/*.test.ts']
-export const ETCD_API = ['test/etcd-api/**/*.test.ts']
-export const CLIENTS = ['test/clients/**/*.test.ts']
+export const FAULTS = ['test/system/faults/**/*.test.ts']
+export const ETCD_API = ['test/system/etcd-api/**/*.test.ts']
+export const CLIENTS = ['test/system/clients/**/*.test.ts']
 /** These start no process, but take too long for `make test`. */
 const LONG_SIMULATIONS = [
-  'test/sim/{archive,deadlines,progress,simulate-machine,discovery/discovery}.test.ts',
-  'test/sim/{moments,ordered-calls,partitions,queues/queues,scenarios,strains,users}.test.ts',
+  'test/system/sim/{archive,deadlines,progress,simulate-machine,discovery/discovery}.test.ts',
+  'test/system/sim/{moments,ordered-calls,partitions,queues/queues,scenarios,strains,users}.test.ts',
 ]
 export const INTEGRATION = [
   'test/**/*.process.test.ts',
@@ -30,11 +30,11 @@ export const INTEGRATION = [
  * product is enough. They run one at a time, after the others.
  */
 export const ALONE = [
-  'test/faults/{disk,restore}.test.ts',
-  'test/member/discovery/deploys.process.test.ts',
+  'test/system/faults/{disk,restore}.test.ts',
+  'test/member/server/discovery/deploys.process.test.ts',
   'test/member/sdk/adapters/{limits-and-caches,session}.process.test.ts',
 ]
-export const PACKAGE = ['test/package/**/*.test.ts']
+export const PACKAGE = ['test/system/package/**/*.test.ts']
 export const E2E = ['test/e2e/**/*.test.ts']
 export const NIGHTLY = ['test/**/*.nightly.test.ts']
 /** This matches the titles that CI runs. The nightly projects have no such filter. */

@@ -4,7 +4,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
-import { Plugin } from '../../plugin/support/plugin.ts'
+import { Plugin } from '../../operator/plugin/support/plugin.ts'
 import { hasS3Server, S3_BUCKET, S3_KEYS, S3_SERVER } from '../../support/s3-server.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { drill } from '../support/drills.ts'

@@ -1,7 +1,7 @@
 // A RaftCluster begins with a snapshot that etcd saved, and the image's own commands read it.
 
 import { expect, onTestFailed, test } from 'vitest'
-import { fixture, PASSWORDS } from '../../member/backup/etcd/fixtures.ts'
+import { fixture, PASSWORDS } from '../../member/server/backup/etcd/fixtures.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { serveFile, stopServingFile } from '../support/file-server.ts'
 import { apply, kubectl } from '../support/kubectl.ts'

@@ -3,7 +3,7 @@
 // the successor of the next. Then two members share a zone, and the plugin moves one.
 
 import { afterAll, expect, onTestFailed, onTestFinished, test } from 'vitest'
-import { Plugin } from '../../plugin/support/plugin.ts'
+import { Plugin } from '../../operator/plugin/support/plugin.ts'
 import { ClusterWriter } from '../support/cluster-writer.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { kubectl } from '../support/kubectl.ts'

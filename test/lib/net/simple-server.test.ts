@@ -8,7 +8,7 @@ import {
   type ShortResponse,
 } from '../../../lib/net/simple-server.ts'
 import { sendOddConnections } from '../../support/odd-requests.ts'
-import { RawClient, send } from '../../member/rest/support.ts'
+import { RawClient, send } from '../../member/server/rest/support.ts'
 
 const plain = (status: number, body: string): ShortResponse => ({
   status,

@@ -1,7 +1,7 @@
 // Deliberate bugs in the order and retries of calls. A process that loads this module first
 // (node --import) has the bug that CLIENT_MUTANT names.
 
-import { install, type Patch } from '../../sim/patches.ts'
+import { install, type Patch } from '../../system/sim/patches.ts'
 
 const patchOf = (name: string) => (from: string, to: string) => ({
   file: `member/src/${name}.ts`,

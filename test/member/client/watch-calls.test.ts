@@ -9,7 +9,7 @@ import type { WatchOptions } from '../../../member/src/sdk/changes.ts'
 import { Cluster } from '../../../member/src/sdk/cluster.ts'
 import { OK } from '../../../member/src/net/grpc/status.ts'
 import { encodeWatchResponse, newWatchResponse } from '../../../member/src/wire/watch.gen.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, pass } from '../sdk/program.ts'
 
 function setUp(member = new ApplyingMember()) {

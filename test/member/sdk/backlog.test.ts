@@ -6,7 +6,7 @@ import { CircuitBreaker } from '../../../member/src/sdk/adapters/circuit-breaker
 import { KeyvRaftbase } from '../../../member/src/sdk/adapters/keyv/keyv.ts'
 import { Counters } from '../../../member/src/sdk/adapters/rate-limit/counters.ts'
 import { NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 const ROUND_MS = 500

@@ -7,7 +7,7 @@ import { NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
 import { CODES, OK, status } from '../../../member/src/net/grpc/status.ts'
 import * as wire from '../../../member/src/wire/batch.gen.ts'
 import { BATCH_WINDOW } from '../../../member/src/wire/batch-limits.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 /** Returns a program whose session is open, and the methods that it calls from then on. */

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
 import { SeededPrng } from '../../../lib/prng.ts'
 import { KeyOrder } from '../../../member/src/client/key-order.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 /** Returns a program whose requests overtake each other. */

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../member/src/sdk/index.ts'
-import { startSite } from '../undo/support.ts'
+import { startSite } from '../tools/undo/support.ts'
 
 const QUOTA = 8 * 1024 * 1024
 const PAGE = 'x'.repeat(20_000)

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import { Keys } from '../../../member/src/sdk/keys.ts'
 import { NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 function programAt(level: number) {

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { Entry, Keys, Mirror, MirrorOptions } from '../../../member/src/sdk/index.ts'
 import { startTestCluster } from '../../../member/src/sdk/testing/testing.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 const shown = (mirror: Mirror) =>

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../member/src/sdk/index.ts'
 import { hasPrograms } from '../../support/tools.ts'
-import { keysOf, startServer } from '../migrate/support.ts'
+import { keysOf, startServer } from '../tools/migrate/support.ts'
 
 async function start() {
   const server = await startServer('etcd')

@@ -9,7 +9,7 @@ import { status } from '../../../member/src/net/grpc/status.ts'
 import { partitionOf } from '../../../member/src/sdk/partitions/balance.ts'
 import type { PartitionsOptions } from '../../../member/src/sdk/partitions/partitions.ts'
 import type { HeldPartition } from '../../../member/src/sdk/partitions/runs.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, pass, Program } from './program.ts'
 
 type Work = (held: HeldPartition) => unknown

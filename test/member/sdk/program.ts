@@ -12,7 +12,7 @@ import { unpack } from '../../../member/src/sdk/embed/port-codec.ts'
 import type { FromMember, ToMember } from '../../../member/src/sdk/embed/port-messages.ts'
 import { status, type Status } from '../../../member/src/net/grpc/status.ts'
 import type { ManualTimers } from '../../support/manual-timers.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 
 export const LOST: Reply = { status: status('unavailable', 'the connection was lost') }
 

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { outcomeOf, Program } from './program.ts'
 
 const REPLACED = { code: 'REVISION_COMPACTED', details: { reason: 'clusterReplaced' } }

@@ -7,7 +7,7 @@ import { refusalStatus } from '../../../member/src/server/etcd-api/error-map.ts'
 import { exists } from '../../../member/src/sdk/compares.ts'
 import { newRangeRequest, newTxnRequest } from '../../../member/src/wire/kv.gen.ts'
 import { isCheckpointedLease } from '../../../member/src/wire/lease-id.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 test.each([LOST, { status: refusalStatus('noSpace') }])(

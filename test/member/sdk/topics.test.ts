@@ -6,7 +6,7 @@ import { EXPIRING_TXN } from '../../../member/src/client/methods.ts'
 import { NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
 import { status } from '../../../member/src/net/grpc/status.ts'
 import type { Message } from '../../../member/src/sdk/index.ts'
-import { ApplyingMember } from '../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from './program.ts'
 
 const WRITE = EXPIRING_TXN.path.split('/').at(-1)!

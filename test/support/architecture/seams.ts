@@ -17,14 +17,14 @@ export interface Seam {
  * The simulator controls time, randomness, disk and network. Using the real ones would make runs
  * nondeterministic.
  */
-const SIMULATOR = ['member/src/simulator/', 'test/sim/']
+const SIMULATOR = ['member/src/simulator/', 'test/system/sim/']
 const SIMULATOR_HOMES = [
-  'test/sim/main.ts',
-  'test/sim/mutate.ts',
-  'test/sim/mutant-runner.ts',
+  'test/system/sim/main.ts',
+  'test/system/sim/mutate.ts',
+  'test/system/sim/mutant-runner.ts',
   'member/src/simulator/environment/drain.ts',
-  'test/sim/seeds.ts',
-  'test/sim/checkers/linearizability.test.ts',
+  'test/system/sim/seeds.ts',
+  'test/system/sim/checkers/linearizability.test.ts',
 ] as const
 const SOURCES = ['lib/', 'member/src/', 'operator/src/', ...SIMULATOR] as const
 const SIMULATED = [

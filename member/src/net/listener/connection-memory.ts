@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream'
 /**
  * An idle connection costs the sum of what applies, which includes the kernel's share. The process
  * takes 8 KiB for gRPC, 63 KiB with TLS, and 24 KiB with `-client-http2=node`
- * (test/faults/connections.nightly.test.ts).
+ * (test/system/faults/connections.nightly.test.ts).
  */
 export const SOCKET_BYTES = 12 * 1024
 export const TLS_BYTES = 56 * 1024

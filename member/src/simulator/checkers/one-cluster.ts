@@ -2,7 +2,7 @@
 // all agree on one history of the membership. An ID denotes one member on one disk and is never
 // reused. No member accepts messages from a peer that it knows to be removed. OneClusterRecord
 // checks what members report about themselves, either in a simulation or in the status of real
-// processes (test/faults).
+// processes (test/system/faults).
 
 import type { StateMachine } from '../../store/apply/state-machine.ts'
 import type { PeerMessage } from '../../wire/raft-message.ts'

@@ -44,7 +44,7 @@ export const GO_CLIENT: Measure = {
     await outputOf(bench, [
       go,
       '-C',
-      join(REPOSITORY, 'test/clients/go'),
+      join(REPOSITORY, 'test/system/clients/go'),
       'build',
       '-o',
       program,

@@ -1,4 +1,4 @@
-// Tests the storage of @nestjs/throttler. test/package/frameworks.nightly.test.ts compares it with Redis.
+// Tests the storage of @nestjs/throttler. test/system/package/frameworks.nightly.test.ts compares it with Redis.
 
 import { expect, test } from 'vitest'
 import { NestThrottlerStorage } from '../../../../member/src/sdk/adapters/rate-limit/nest.ts'

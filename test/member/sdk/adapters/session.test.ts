@@ -11,7 +11,7 @@ import expressSession from 'express-session'
 import { fastify } from 'fastify'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { SessionStore } from '../../../../member/src/sdk/adapters/session/session.ts'
-import { ApplyingMember } from '../../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, Program } from '../program.ts'
 import { Browser, expressRoutes, fastifyRoutes, SECRET } from './support/session-routes.ts'
 

@@ -11,7 +11,7 @@ import {
   createEmitter,
 } from '../../../../member/src/sdk/adapters/socket-io/socket-io.ts'
 import { status } from '../../../../member/src/net/grpc/status.ts'
-import { ApplyingMember } from '../../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../../server/etcd-api/applying-member.ts'
 import { Program } from '../program.ts'
 import { connectClient, lose, resume } from './support/socket-io-client.ts'
 

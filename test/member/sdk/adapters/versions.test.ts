@@ -1,5 +1,5 @@
 // Tests the check of a library's version, and the calls that only older versions make.
-// test/package/versions.nightly.test.ts runs the real ones.
+// test/system/package/versions.nightly.test.ts runs the real ones.
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

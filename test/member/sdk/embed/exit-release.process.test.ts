@@ -6,7 +6,7 @@ import { type Cluster, openCluster, type OpenOptions } from '../../../../member/
 import { BUNDLED_LIBRARY } from '../../../support/bundled-member.ts'
 import { COMPILE_CACHE } from '../../../support/quick-node.ts'
 import { TestProcess } from '../../../support/test-process.ts'
-import { BASE_PORT, newSecret } from '../../discovery/platform.ts'
+import { BASE_PORT, newSecret } from '../../server/discovery/platform.ts'
 import { settingsOf } from './support/embedded.ts'
 
 const EXIT = `process.on('SIGTERM', () => process.exit(3))`

@@ -10,7 +10,7 @@ import type {
   MachineContext,
   MachineDefinition,
 } from '../../../../member/src/sdk/machine/definition.ts'
-import { ApplyingMember } from '../../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../../server/etcd-api/applying-member.ts'
 import { outcomeOf, Program } from '../program.ts'
 
 const QUIET_MS = 5100

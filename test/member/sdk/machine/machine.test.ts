@@ -7,7 +7,7 @@ import type { MachineDefinition } from '../../../../member/src/sdk/machine/defin
 import { Machine } from '../../../../member/src/sdk/machine/machine.ts'
 import { MissingMachines } from '../../../../member/src/sdk/embed/missing-machines.ts'
 import { FAILURE } from '../../../../member/src/net/grpc/status.ts'
-import { ApplyingMember } from '../../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, pass, Program } from '../program.ts'
 
 /** This machine records each command with the version of the rules that applied it. */

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import { Machine, type MachineHost } from '../../../../member/src/sdk/machine/machine.ts'
 import { status } from '../../../../member/src/net/grpc/status.ts'
-import { ApplyingMember } from '../../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../../server/etcd-api/applying-member.ts'
 import { outcomeOf, pass, Program } from '../program.ts'
 
 function scene(host: MachineHost = {}, level = 2) {

@@ -8,7 +8,7 @@ import { CLIENT_VARIABLE } from '../../../../lib/contracts/client-pod.ts'
 import type { OpenOptions } from '../../../../member/src/sdk/index.ts'
 import { ProcessCluster } from '../../../support/process-cluster.ts'
 import { TestProcess } from '../../../support/test-process.ts'
-import { LIBRARY, Platform } from '../../discovery/platform.ts'
+import { LIBRARY, Platform } from '../../server/discovery/platform.ts'
 
 const PROGRAM = join(import.meta.dirname, 'support/any-mode.ts')
 

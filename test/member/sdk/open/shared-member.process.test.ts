@@ -1,5 +1,5 @@
 // All who call openCluster with one data directory share its member: the workers of node:cluster,
-// and several handles in one process. test/package/pm2.nightly.test.ts runs the real PM2.
+// and several handles in one process. test/system/package/pm2.nightly.test.ts runs the real PM2.
 
 import primary from 'node:cluster'
 import { once } from 'node:events'

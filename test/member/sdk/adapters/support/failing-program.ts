@@ -2,7 +2,7 @@
 
 import { onTestFinished } from 'vitest'
 import { NO_LEADER } from '../../../../../member/src/server/etcd-api/error-map.ts'
-import { ApplyingMember } from '../../../etcd-api/applying-member.ts'
+import { ApplyingMember } from '../../../server/etcd-api/applying-member.ts'
 import { Program } from '../../program.ts'
 
 export class FailingProgram extends Program {

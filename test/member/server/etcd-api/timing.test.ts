@@ -1,0 +1,159 @@
+// etcd's services on whole members with a fake clock: calls that require a leader wait out an
+// election, and leases end on time.
+
+import { expect, test } from 'vitest'
+import { GRPC_SETTINGS } from '../../../support/grpc-settings.ts'
+import { GrpcServer } from '../../../../member/src/server/etcd-api/server.ts'
+import { PREFIX_BYTES } from '../../../../member/src/net/grpc/message-reader.ts'
+import type { Admission } from '../../../../member/src/store/node/requests/admission.ts'
+import * as election from '../../../../member/src/wire/election.gen.ts'
+import * as lease from '../../../../member/src/wire/lease.gen.ts'
+import { encodeLockRequest } from '../../../../member/src/wire/lock.gen.ts'
+import { encodeWatchRequest, newWatchCreateRequest } from '../../../../member/src/wire/watch.gen.ts'
+import { ByteBudget } from '../../../../member/src/net/budget/byte-budget.ts'
+import { ELECTION_MS, type Host, MemberCluster } from '../../../support/member-cluster.ts'
+
+const ID = 1n
+const TTL_MS = 2000
+const name = Buffer.from('a')
+const value = newWatchCreateRequest({ key: name })
+const CALLS = {
+  watch: [
+    '/etcdserverpb.Watch/Watch',
+    encodeWatchRequest({ requestUnion: { type: 'createRequest', value } }),
+  ],
+  grant: ['/etcdserverpb.Lease/LeaseGrant', lease.encodeLeaseGrantRequest({ ID, TTL: 2n })],
+  revoke: ['/etcdserverpb.Lease/LeaseRevoke', lease.encodeLeaseRevokeRequest({ ID })],
+  keepAlive: ['/etcdserverpb.Lease/LeaseKeepAlive', lease.encodeLeaseKeepAliveRequest({ ID })],
+  timeToLive: [
+    '/etcdserverpb.Lease/LeaseTimeToLive',
+    lease.encodeLeaseTimeToLiveRequest({ ID, keys: false }),
+  ],
+  lock: ['/v3lockpb.Lock/Lock', encodeLockRequest({ name, lease: ID })],
+  observe: ['/v3electionpb.Election/Observe', election.encodeLeaderRequest({ name })],
+} as const
+const NO_LEADER = '14 etcdserver: no leader'
+
+/** Opens a call that requires a leader. gRPC and the gateway both enter the server this way. */
+function open({ time }: MemberCluster, host: Host, kind: keyof typeof CALLS) {
+  const admission = { maybeRefuse: () => false, maybeEnter: () => true, leave() {} }
+  const server = new GrpcServer({
+    budget: new ByteBudget(),
+    ...GRPC_SETTINGS,
+    node: { serving: host.member },
+    admission: admission as unknown as Admission,
+    clock: time,
+    timers: time,
+    log: { error() {}, debug() {} },
+    requestTimeoutMs: 7000,
+    requestBytesMax: () => 1000,
+    electionMs: ELECTION_MS,
+    progressMs: 600_000,
+    hasOwnHttp2: true,
+  })
+  server.start()
+  const [path, request] = CALLS[kind]
+  const client: { answer?: Uint8Array; failure?: string } = {}
+  const send = (message: Uint8Array): boolean => {
+    client.answer = Uint8Array.from(message.subarray(PREFIX_BYTES))
+    return true
+  }
+  const handler = server.accept({
+    path,
+    header: (field) => (field === 'hasleader' ? 'true' : undefined),
+    send,
+    end({ code, message }, last) {
+      if (last !== undefined) send(last)
+      if (code !== 0) client.failure = `${code} ${message}`
+    },
+  })
+  handler.message(request)
+  return client
+}
+
+async function withLease(): Promise<MemberCluster> {
+  const cluster = await MemberCluster.started({ count: 3, settings: { raisesNewCluster: true } })
+  const grant = open(cluster, cluster.leader, 'grant')
+  await cluster.until('the grant', () => grant.answer)
+  return cluster
+}
+
+async function secondsLeft(cluster: MemberCluster, host: Host): Promise<bigint> {
+  const call = open(cluster, host, 'timeToLive')
+  const answer = await cluster.until('the time to live', () => call.answer, 400)
+  return lease.decodeLeaseTimeToLiveResponse(answer).TTL
+}
+
+test('calls that are opened during an election get their responses after it', async () => {
+  const cluster = await withLease()
+  const [host] = cluster.followers as [Host]
+  cluster.kill(cluster.leader)
+  await cluster.until('the election', () => host.member!.leader === undefined)
+  const kinds = ['watch', 'keepAlive', 'timeToLive', 'lock', 'observe'] as const
+  const calls = kinds.map((kind) => open(cluster, host, kind))
+  await cluster.pass(400)
+  expect(calls).toEqual(kinds.map(() => ({ answer: expect.any(Uint8Array) })))
+})
+
+test('a leadership transfer refuses no call, and its grace for leases is not reported', async () => {
+  const cluster = await withLease()
+  const { leader, followers } = cluster
+  const calls: ReturnType<typeof open>[] = []
+  leader.member!.onChange(() => {
+    if (leader.member!.leader === undefined) calls.push(open(cluster, leader, 'timeToLive'))
+  })
+  const moved = leader.member!.transferLeader(followers[0]!.id, { timeoutMs: 1000 })
+  await cluster.until('a new leader', () => leader.member!.leader === followers[0]!.id)
+  await moved
+  expect(await secondsLeft(cluster, leader)).toBe(2n)
+  expect(calls[0]).toEqual({ answer: expect.any(Uint8Array) })
+})
+
+test('without a majority, new calls are refused after two election timeouts and open ones end by five', async () => {
+  const cluster = await withLease()
+  const [host, other] = cluster.followers as [Host, Host]
+  await cluster.pass(500)
+  for (const gone of [cluster.leader, other]) cluster.kill(gone)
+  await cluster.pass(1.8 * ELECTION_MS)
+  const watch = open(cluster, host, 'watch')
+  await cluster.pass(0.3 * ELECTION_MS)
+  expect(open(cluster, host, 'watch').failure).toBe(NO_LEADER)
+  await cluster.pass(1.9 * ELECTION_MS)
+  expect(watch.failure).toBeUndefined()
+  await cluster.pass(ELECTION_MS)
+  expect(watch.failure).toBe(NO_LEADER)
+
+  // A member that starts does not make clients give up their streams.
+  cluster.kill(host)
+  for (const kind of ['watch', 'keepAlive'] as const) {
+    expect(open(cluster, host, kind).failure).toBe('14 etcdserver: member is not serving yet')
+  }
+  await cluster.start(host)
+  expect(open(cluster, host, 'watch').failure).toBeUndefined()
+})
+
+test('the first lease of a leader expires on time, and a query at that moment reports the expiry', async () => {
+  const cluster = await withLease()
+  const [host] = cluster.followers as [Host]
+  await cluster.pass(10)
+  expect(await secondsLeft(cluster, host)).toBe(1n)
+  // The renewal puts the deadline between two of the leader's expiry checks.
+  const renewal = open(cluster, cluster.leader, 'keepAlive')
+  await cluster.until('the renewal', () => renewal.answer)
+  await cluster.pass(TTL_MS)
+  expect(host.member!.stateMachine.leases.size).toBe(1)
+  expect(await secondsLeft(cluster, host)).toBe(-1n)
+})
+
+test.each([-2, -1, 0, 1])(
+  'a lease that is revoked and granted again %d ms from its expiry has its whole TTL',
+  async (offsetMs) => {
+    const cluster = await withLease()
+    const { leader } = cluster
+    await cluster.pass(TTL_MS + offsetMs)
+    open(cluster, leader, 'revoke')
+    const grant = open(cluster, leader, 'grant')
+    await cluster.pass(200)
+    expect([grant.failure, await secondsLeft(cluster, leader)]).toEqual([undefined, 1n])
+  },
+)

@@ -1,0 +1,40 @@
+// Checks the decisions of `raftbase recover` in states that real processes pass through too quickly.
+
+import { expect, test } from 'vitest'
+import { planRecovery } from '../../../../member/src/tools/cli/discovery/recover.ts'
+import type { Contact } from '../../../../member/src/server/discovery/report.ts'
+
+/** Returns one of five voters. Without a position, it is still reading its data. */
+function voter(id: string, position?: { term: number; index: number }): object {
+  const member = position && { role: 'follower', voters: ['a', 'b', 'c', 'd', 'e'], position }
+  return {
+    address: `${id}:2379`,
+    report: { id, program: id, cluster: 'old', memberId: id, member },
+  }
+}
+
+function plan(contacts: readonly object[]): ReturnType<typeof planRecovery> {
+  return planRecovery({
+    contacts: contacts as Contact[],
+    cluster: 'old',
+    endpoints: [],
+    problems: [],
+  })
+}
+
+const SURVIVORS = [voter('a', { term: 1, index: 90 }), voter('b', { term: 2, index: 50 })]
+
+test('the survivor with the later term is chosen, although another has a longer log', () => {
+  expect(plan(SURVIVORS)).toMatchObject({
+    newest: { id: 'b' },
+    survivors: [{ address: 'b:2379' }, { address: 'a:2379' }],
+  })
+})
+
+test.each([
+  ['3 of its 5 voters run', voter('c', { term: 1, index: 1 })],
+  ['c may have the newest data', voter('c')],
+  ['c:2379 has another secret', { address: 'c:2379', failure: { kind: 'untrusted' } }],
+])('a recovery is refused because %s', (reason, third) => {
+  expect(() => plan([...SURVIVORS, third])).toThrow(reason)
+})

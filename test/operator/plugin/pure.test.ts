@@ -1,0 +1,244 @@
+// Tests the plugin's logic that needs no cluster: flags, shell parsing, health assessment, recovery
+// plans and redaction. It also checks that the manual is up to date.
+
+import { readFileSync } from 'node:fs'
+import { describe, expect, test } from 'vitest'
+import { adviceIn } from '../../../operator/plugin/build.ts'
+import { parseArguments } from '../../../operator/plugin/flags.ts'
+import { COMMANDS } from '../../../operator/plugin/main.ts'
+import { redacted, redactedText } from '../../../operator/plugin/report/redact.ts'
+import { statementOf } from '../../../operator/plugin/shell/statement.ts'
+import { quoted, wordsOf } from '../../../operator/plugin/shell/words.ts'
+import { describeRecovery, planRecovery } from '../../../operator/plugin/status/recovery.ts'
+import { assessHealth } from '../../../operator/plugin/status/health.ts'
+import { CONDITION_REASONS } from '../../../operator/src/api/conditions.ts'
+import { readRaftCluster } from '../../../operator/src/api/validate.ts'
+import { failingPodOf, isQuotaLow } from '../../../operator/plugin/status/causes.ts'
+import type { Overview } from '../../../operator/plugin/status/overview.ts'
+
+const NOW = '2026-03-01T10:00:00Z'
+const nowMs = Date.parse(NOW)
+
+function page(name: string): string {
+  return readFileSync(new URL(`../../../docs/${name}`, import.meta.url), 'utf8')
+}
+
+/** Builds a cluster from conditions written as `Type=Status/Reason`. */
+function clusterWith(conditions: string, status: object = {}, spec: object = {}) {
+  const found = Array.from(
+    conditions.matchAll(/(\w+)=(\w+)\/(\w+)/g),
+    ([, type, value, reason]) => {
+      return { type, status: value, reason, message: `about ${reason}` }
+    },
+  )
+  return readRaftCluster({
+    apiVersion: 'raftbase.io/v1alpha1',
+    kind: 'RaftCluster',
+    metadata: { name: 'demo', namespace: 'prod', uid: 'u', generation: 1 },
+    spec: { version: '0.2.0', ...spec },
+    status: {
+      phase: 'Healthy',
+      checkedAt: NOW,
+      observedGeneration: 1,
+      conditions: found,
+      ...status,
+    },
+  })!
+}
+
+function flagsOf(command: string, args: string) {
+  return parseArguments(args.split(' '), COMMANDS.find(({ name }) => name === command)!.flags).flags
+}
+
+describe('flags', () => {
+  test('a switch accepts only true or false', () => {
+    expect(flagsOf('recover', '--accept-data-loss=false').isSet('accept-data-loss')).toBe(false)
+    expect(() => flagsOf('recover', '--accept-data-loss=no')).toThrow('give true or false')
+  })
+
+  test('--dry-run is never taken for the value of another flag', () => {
+    expect(() => flagsOf('restore', '--backup --dry-run')).toThrow('--backup needs a value')
+  })
+
+  test('a time needs its unit', () => {
+    expect(flagsOf('logs', '--since 1h30m').durationMs('since')).toBe(5_400_000)
+    expect(() => flagsOf('logs', '--since=10').durationMs('since')).toThrow('such as 30s')
+  })
+})
+
+const overviewOf = (conditions: string, status: object, seen: object = {}): Overview => ({
+  name: 'demo',
+  namespace: 'prod',
+  verdict: 'NeedsAttention',
+  summary: '',
+  findings: [],
+  notes: [],
+  members: [],
+  clients: [],
+  status: clusterWith(conditions, status).status,
+  ...seen,
+})
+
+describe('the next steps', () => {
+  test('include compaction only for a quota, also if the status does not list it', () => {
+    const full = 'Degraded=True/NoSpace'
+    const listed = (resource: string) => overviewOf(full, { lowSpace: [{ resource }] })
+    const reported = (quotaUsedBytes: number) =>
+      overviewOf(full, {}, { members: [{ answer: { quotaBytes: 100, quotaUsedBytes } }] })
+    expect([listed('Quota'), reported(95)].map(isQuotaLow)).toEqual([true, true])
+    expect([listed('Volume'), reported(5)].map(isQuotaLow)).toEqual([false, false])
+  })
+
+  test('name the failing pod, also if the status does not', () => {
+    const failing = 'MembersHealthy=False/ApplicationFailing'
+    const members = [{ name: 'voter', healthy: true, reason: 'MachineFailed' }]
+    const clients = [{ name: 'looping', isReady: true, restarts: 3 }]
+    const overviews = [
+      overviewOf(failing, { failingPod: 'named', members }),
+      overviewOf(failing, { members }, { clients }),
+      overviewOf(failing, {}, { clients: [...clients, { name: 'unready', isReady: false }] }),
+      overviewOf(failing, {}, { clients }),
+      overviewOf('MembersHealthy=False/MemberDown', { members }),
+    ]
+    expect(overviews.map(failingPodOf)).toEqual(['named', 'voter', 'unready', 'looping', undefined])
+  })
+})
+
+describe('the shell', () => {
+  test('reads back whatever it prints, and prints no control character', () => {
+    const pieces = ['', ...Array.from('a "\'\\#\n\té\u202e\u00a0\u3000😀')].map((text) =>
+      Buffer.from(text),
+    )
+    pieces.push(Buffer.of(0xff), Buffer.of(0))
+    const words = pieces.flatMap((a) =>
+      pieces.flatMap((b) => pieces.map((c) => Buffer.concat([a, b, c]))),
+    )
+    const wrong = words.filter((word) => {
+      const [, read, ...more] = wordsOf(`get ${quoted(word)}`)
+      return read?.equals(word) !== true || more.length > 0 || /[\p{Cc}\p{Cf}]/u.test(quoted(word))
+    })
+    expect(wrong).toEqual([])
+  })
+
+  test.each([
+    ['put a "b', 'the quote of word 3 does not end'],
+    [String.raw`put a "C:\dir"`, String.raw`\d is not a valid escape`],
+    ["get ''", 'KEY is empty'],
+    ['get a 0', 'REVISION is 0'],
+    ['del a', '--read-only'],
+  ])('refuses %s', (line, message) => {
+    expect(() => statementOf(line, { isReadOnly: true })).toThrow(message)
+  })
+})
+
+describe('the health assessment', () => {
+  const serves = 'QuorumAvailable=True/Available'
+  const rollout = { phase: 'Updating', operation: { type: 'Rollout', step: 'AwaitPod' } }
+  const rolling = `${serves} Ready=False/Updating MembersHealthy=False/Updating UpToDate=False/RolloutInProgress`
+  test.each([
+    [
+      'Well',
+      `${serves} Ready=True/Healthy Progressing=False/Settled TLSReady=False/RotationInProgress`,
+      {},
+    ],
+    ['Busy', `${serves} Ready=True/Healthy`, { observedGeneration: 0 }],
+    ['Busy', rolling, rollout],
+    [
+      'NeedsAttention Stalled',
+      `${rolling} Progressing=False/Stalled`,
+      { ...rollout, problem: 'Stalled' },
+    ],
+    ['NeedsAttention Overdue', `${serves} Ready=True/Healthy BackupHealthy=False/Overdue`, {}],
+    [
+      'NeedsAttention WaitingForUser',
+      `${serves} Ready=False/RolloutPending UpToDate=False/WaitingForUser`,
+      {},
+    ],
+    [
+      'NeedsAttention MemberDown',
+      `${serves} Ready=False/MemberDown MembersHealthy=False/MemberDown Degraded=True/RedundancyReduced`,
+      { problem: 'MemberDown' },
+    ],
+    [
+      'NotServing QuorumLost MemberDown',
+      'MembersHealthy=False/MemberDown QuorumAvailable=False/QuorumLost',
+      { problem: 'QuorumLost' },
+    ],
+    [
+      'Hibernated',
+      'Ready=False/Hibernated QuorumAvailable=False/Hibernated',
+      { phase: 'Hibernated' },
+    ],
+    [
+      'NeedsAttention Overdue',
+      'QuorumAvailable=False/Hibernated MembersHealthy=False/Hibernated BackupHealthy=False/Overdue',
+      { phase: 'Hibernated', problem: 'Overdue' },
+    ],
+    ['Unknown NoOperator', `${serves} Ready=True/Healthy`, { checkedAt: '2026-03-01T09:57:00Z' }],
+  ])('is %s for %s', (expected, conditions, status) => {
+    const { verdict, findings } = assessHealth({
+      cluster: clusterWith(conditions, status),
+      answers: [],
+      nowMs,
+      advice: {},
+    })
+    expect([verdict, ...findings.map(({ reason }) => reason)].join(' ')).toBe(expected)
+  })
+})
+
+describe('a recovery', () => {
+  const survivors = [
+    { name: 'demo-1', term: 4, index: 90 },
+    { name: 'demo-0', term: 3, index: 95 },
+  ]
+  const lost = (status: object = {}, spec: object = {}) =>
+    clusterWith('QuorumAvailable=False/QuorumLost', { survivors, ...status }, spec)
+
+  test('from a worse survivor says what else is lost, and that a majority may come back', () => {
+    const plan = planRecovery(lost(), { survivor: 'demo-0', nowMs })
+    expect(describeRecovery(plan, { nowMs, width: 200 }).join('\n')).toMatch(
+      /demo-1 has more of the log.*nothing is lost: try that first/s,
+    )
+  })
+
+  test.each([
+    ['bring the operator back', lost({ checkedAt: '2026-03-01T09:00:00Z' })],
+    ['is paused', lost({}, { paused: true })],
+    ['is under way', lost({ recovery: { phase: 'Rewriting', message: '' } })],
+    ['names no survivor', lost({ survivors: [] })],
+  ])('is not requested: %s', (message, cluster) => {
+    expect(() => planRecovery(cluster, { survivor: undefined, nowMs })).toThrow(message)
+  })
+})
+
+describe('redaction', () => {
+  test.each([
+    'password=CANARY and more',
+    'AWS_SECRET_ACCESS_KEY=CANARY',
+    '{\\"a\\":1} "token": "CANARY b"',
+    'Authorization: Basic CANARYCANARY=',
+    'eyJhbGc.CANARY.sig',
+    'https://a:CANARY@host/CANARY?b=CANARY',
+    '-----BEGIN EC PRIVATE KEY-----\nCANARY\n-----END EC PRIVATE KEY-----',
+  ])('takes the secret out of %j', (text) => {
+    expect(redactedText(text)).not.toContain('CANARY')
+  })
+
+  test('looks into JSON in a ConfigMap, and keeps references to Secrets and tolerations', () => {
+    const kept = { credentialsSecretRef: { name: 's3' }, tolerations: [{ key: 'a', value: 'b' }] }
+    expect(redacted({ ...kept, data: { file: '{"token":"CANARY","epoch":2}' } })).toEqual({
+      ...kept,
+      data: { file: '{"token":"[redacted]","epoch":2}' },
+    })
+  })
+})
+
+describe('the manual', () => {
+  test('gives status plain-text advice for each reason that indicates a problem', () => {
+    const advice = adviceIn('docs/operator.md', page('operator.md'))
+    const reasons = [...CONDITION_REASONS.Degraded, ...CONDITION_REASONS.RecoveryRequired]
+    expect(
+      reasons.filter((reason) => !advice[reason]?.text || advice[reason].text.includes('](')),
+    ).toEqual([])
+  })
+})
