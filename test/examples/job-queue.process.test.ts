@@ -1,18 +1,16 @@
 // Three processes of examples/job-queue are killed while a client adds jobs: three times in CI and
 // a hundred times at night. No job may be lost or completed twice.
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { expect, onTestFinished, test } from 'vitest'
 import { MEMBER_ARGS_VARIABLE } from '../../lib/contracts/application.ts'
 import { SeededPrng } from '../../lib/prng.ts'
 import { DEADLINE_MS, eventually } from '../support/eventually.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { IS_NIGHTLY, SEED } from '../support/nightly.ts'
+import { TestProcess } from '../support/test-process.ts'
 
 const KILLS = IS_NIGHTLY ? 100 : 2
 const JOBS_PER_ROUND = 20
@@ -28,7 +26,7 @@ interface Answer {
 class Instances {
   readonly lines: string[] = []
   readonly #folder = mkdtempSync(join(tmpdir(), 'raftbase-job-queue-'))
-  readonly #children: { readonly child: ChildProcess; readonly closed: Promise<unknown[]> }[] = []
+  readonly #children: TestProcess[] = []
   readonly #ports: readonly number[]
   #requests = 0
 
@@ -58,22 +56,18 @@ class Instances {
       [MEMBER_ARGS_VARIABLE]: JSON.stringify(flags),
       LEASE_MS: '1000',
     }
-    const child = spawn(process.execPath, ['--import', PRELOAD, MAIN], { cwd: this.#folder, env })
-    this.#children[i] = { child, closed: once(child, 'close') }
+    const instance = TestProcess.node(['--import', PRELOAD, MAIN], { cwd: this.#folder, env })
+    this.#children[i] = instance
     const from = this.lines.length
-    for (const input of [child.stdout, child.stderr]) {
-      createInterface({ input }).on('line', (line) => this.lines.push(line))
-    }
+    instance.onLine('stdout', (line) => this.lines.push(line))
+    instance.onLine('stderr', (line) => this.lines.push(line))
     await this.until(`n${i} listens`, () =>
       this.lines.includes(`listening on ${this.#url(i)}`, from),
     )
   }
 
-  /** Resolves with the exit code. */
-  async stop(i: number, signal: NodeJS.Signals): Promise<unknown> {
-    const { child, closed } = this.#children[i]!
-    child.kill(signal)
-    return (await closed)[0]
+  stop(i: number, signal: NodeJS.Signals): TestProcess['ended'] {
+    return this.#children[i]!.stop(signal)
   }
 
   /** Tries the instances in turn until one is available. */

@@ -1,7 +1,6 @@
 // Failpoints: what they accept, that the list and the sources agree, and that a release contains none of them.
 
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFile } from 'node:child_process'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,7 +15,9 @@ import {
 } from '../../member/failpoints.ts'
 import { hasCode } from '../../lib/errors.ts'
 import { eventually } from '../support/eventually.ts'
+import { killAfterTest } from '../support/kill-after-test.ts'
 import { freePorts } from '../support/process-cluster.ts'
+import { TestProcess } from '../support/test-process.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const run = promisify(execFile)
@@ -133,8 +134,7 @@ test('a release has no failpoints: no file, no call, and the variable does nothi
   // With each place set to exit, it elects itself and stores what it is given.
   const [client, peer, api] = (await freePorts(3)) as [number, number, number]
   const url = `http://127.0.0.1:${api}`
-  const member = spawn(
-    process.execPath,
+  const member = TestProcess.node(
     [
       join(directory, 'member/src/main.js'),
       `-data-dir=${join(directory, 'data')}`,
@@ -147,18 +147,13 @@ test('a release has no failpoints: no file, no call, and the variable does nothi
         ...process.env,
         RAFTBASE_FAILPOINTS: FAILPOINTS.map((name) => `${name}=exit`).join(';'),
       },
-      stdio: 'ignore',
     },
   )
-  const ended = once(member, 'exit')
-  try {
-    const isStored = async (): Promise<true | undefined> => {
-      const put = await fetch(`${url}/v1/kv/a`, { method: 'PUT', body: 'b' }).catch(() => undefined)
-      return put?.status === 200 ? true : undefined
-    }
-    await eventually('the put', isStored)
-  } finally {
-    member.kill('SIGTERM')
+  killAfterTest(member)
+  const isStored = async (): Promise<true | undefined> => {
+    const put = await fetch(`${url}/v1/kv/a`, { method: 'PUT', body: 'b' }).catch(() => undefined)
+    return put?.status === 200 ? true : undefined
   }
-  expect(await ended).toEqual([0, null])
+  await eventually('the put', isStored)
+  expect(await member.stop()).toBe(0)
 })

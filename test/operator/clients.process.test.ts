@@ -1,13 +1,12 @@
 // Tests the client Deployment with Kubernetes' own API server and Deployment controller, on whose
 // behaviour the operator relies to stop a rollout. The test plays the kubelet.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { conditionOf } from '../../operator/src/api/conditions.ts'
 import type { KubeObject } from '../../operator/src/api/kube-object.ts'
 import { DEPLOYMENTS, PODS, RAFT_CLUSTERS } from '../../operator/src/api/resource-types.ts'
 import { ApiServer, hasApiServer } from '../support/api-server.ts'
+import { TestProcess } from '../support/test-process.ts'
 import { findProgram, hasPrograms } from '../support/tools.ts'
 import { adminClientOf } from './support.ts'
 import { installKinds } from './support/installed-kinds.ts'
@@ -23,13 +22,9 @@ async function startKubernetes() {
   const client = adminClientOf(server)
   const flags = ['--controllers=deployment,replicaset', '--leader-elect=false', '--secure-port=0']
   const program = findProgram('kube-controller-manager')!
-  const controllers = spawn(program, [`--kubeconfig=${server.kubeconfig}`, ...flags], {
-    stdio: 'ignore',
-  })
-  const exited = once(controllers, 'exit')
+  const controllers = new TestProcess(program, [`--kubeconfig=${server.kubeconfig}`, ...flags])
   onTestFinished(async () => {
-    controllers.kill('SIGKILL')
-    await exited
+    await controllers.kill()
     client.close()
     await server.stop()
   })

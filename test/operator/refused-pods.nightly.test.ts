@@ -1,10 +1,10 @@
 // Kubernetes' real controllers meet a ResourceQuota. The operator depends on the wording of their
 // Events, which no simulation can check.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ApiServer, hasApiServer } from '../support/api-server.ts'
+import { killAfterTest } from '../support/kill-after-test.ts'
+import { TestProcess } from '../support/test-process.ts'
 import { findProgram, hasPrograms } from '../support/tools.ts'
 import { NamespaceObjects } from './support/namespace-objects.ts'
 import { OperatorProcess } from './support/operator-process.ts'
@@ -32,21 +32,14 @@ test.runIf(CAN_RUN)(
       '--leader-elect=false',
       '--secure-port=0',
     ]
-    const controllers = spawn(
-      findProgram('kube-controller-manager')!,
-      [`--kubeconfig=${kubeconfig}`, ...flags],
-      { stdio: 'ignore' },
-    )
-    const exited = once(controllers, 'exit')
+    const program = findProgram('kube-controller-manager')!
+    killAfterTest(new TestProcess(program, [`--kubeconfig=${kubeconfig}`, ...flags]))
     const operator = new OperatorProcess({
       name: 'one',
       kubeconfig,
       args: ['-namespace', 'default'],
     })
-    onTestFinished(async () => {
-      controllers.kill('SIGKILL')
-      await Promise.all([exited, operator.end()])
-    })
+    onTestFinished(() => operator.end())
     const objects = new NamespaceObjects(server, 'default')
     const statusOf = async (name: string) =>
       JSON.stringify(await objects.read('RaftCluster', name, 'status'))

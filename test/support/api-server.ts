@@ -2,7 +2,6 @@
 // can check the CRD, its validation rules, RBAC and admission policies. No controller runs, so
 // objects change only when the test changes them.
 
-import { type ChildProcess, spawn } from 'node:child_process'
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -16,6 +15,7 @@ import { type CommandResult, runCommand } from './command.ts'
 import { DEADLINE_MS } from './eventually.ts'
 import { freePorts } from './free-ports.ts'
 import { QUICK_GO } from './quick-go.ts'
+import { TestProcess } from './test-process.ts'
 import { findProgram, hasPrograms } from './tools.ts'
 
 const START_TIMEOUT_MS = 90_000
@@ -104,10 +104,10 @@ export class ApiServer {
   readonly #directory: string
   /** False against a store under test, where kube-apiserver runs as it does for users. */
   readonly #hasOwnEtcd: boolean
-  readonly #startApiServer: (flags: readonly string[]) => ChildProcess
+  readonly #startApiServer: (flags: readonly string[]) => TestProcess
   readonly #definedFiles = new Set<string>()
-  #etcd: ChildProcess | undefined
-  #api: ChildProcess | undefined
+  #etcd: TestProcess | undefined
+  #api: TestProcess | undefined
 
   private constructor(
     directory: string,
@@ -276,19 +276,19 @@ export class ApiServer {
 
   /** Kills kube-apiserver. etcd keeps running. */
   async stopApi(): Promise<void> {
-    await end(this.#api)
+    await this.#api?.kill()
   }
 
   async stop(): Promise<void> {
-    await end(this.#api)
-    await end(this.#etcd)
+    await this.#api?.kill()
+    await this.#etcd?.kill()
     rmSync(this.#directory, { recursive: true, force: true })
   }
 
-  #run(program: string, args: readonly string[]): ChildProcess {
+  #run(program: string, args: readonly string[]): TestProcess {
     const log = openSync(join(this.#directory, `${program}.log`), 'a')
     const env = { ...process.env, ...(this.#hasOwnEtcd ? QUICK_GO : {}) }
-    return spawn(findProgram(program)!, args, { env, stdio: ['ignore', log, log] })
+    return new TestProcess(findProgram(program)!, args, { env, stdio: ['ignore', log, log] })
   }
 
   #writeCredentials(): void {
@@ -313,8 +313,9 @@ export class ApiServer {
   async #waitUntilReady(): Promise<void> {
     const deadlineMs = performance.now() + START_TIMEOUT_MS
     for (;;) {
-      const dead = [this.#etcd, this.#api].find((child) => (child?.exitCode ?? null) !== null)
-      if (dead !== undefined) throw new Error(`${dead.spawnfile} ended with ${dead.exitCode}`)
+      const dead = [this.#etcd, this.#api].find((server) => server?.hasEnded)
+      if (dead !== undefined)
+        throw new Error(`${dead.child.spawnfile} ended with ${await dead.ended}`)
       // The API server creates the namespace `default` itself, once it is fully initialized.
       const refusal =
         (await this.#readFailure('/readyz')) ?? (await this.#readFailure(DEFAULT_NAMESPACE))
@@ -349,13 +350,6 @@ export class ApiServer {
       (error: unknown) => String(error),
     )
   }
-}
-
-async function end(child: ChildProcess | undefined): Promise<void> {
-  if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
-  const ended = new Promise((resolve) => child.once('exit', resolve))
-  child.kill('SIGKILL')
-  await ended
 }
 
 function etcdArguments(directory: string, port: number, peerPort: number): readonly string[] {

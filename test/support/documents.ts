@@ -1,10 +1,10 @@
 // Runs the commands of the documentation unchanged, in their own network namespace, so that their
 // ports are free and they reach no other process.
 
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { spawnSync } from 'node:child_process'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { TestProcess } from './test-process.ts'
 import { hasPrograms, unavailable } from './tools.ts'
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -92,7 +92,7 @@ export async function runInNamespace(
   script: string,
   { directory, timeoutMs }: { readonly directory: string; readonly timeoutMs: number },
 ): Promise<readonly string[]> {
-  const child = spawn('unshare', ['-n', 'bash', '-c', script], {
+  const shell = new TestProcess('unshare', ['-n', 'bash', '-c', script], {
     cwd: directory,
     env: {
       ...process.env,
@@ -100,15 +100,9 @@ export async function runInNamespace(
       PATH: `${join(ROOT, 'node_modules/.bin')}${delimiter}${dirname(process.execPath)}${delimiter}${process.env.PATH}`,
     },
     stdio: ['ignore', 'pipe', 'inherit'],
+    timeout: timeoutMs,
   })
-  let output = ''
-  child.stdout.on('data', (chunk: Buffer) => {
-    output += chunk.toString()
-  })
-  const timer = setTimeout(() => child.kill('SIGTERM'), timeoutMs)
-  await once(child, 'close')
-  clearTimeout(timer)
-  return output.split(`${MARK}\n`)
+  return (await shell.result()).stdout.split(`${MARK}\n`)
 }
 
 /**

@@ -1,7 +1,9 @@
 // The child process below the harnesses. It keeps the output, bounds each wait, and shows the
 // output when a wait fails. Ports for the process come from free-ports.ts.
 
+// oxlint-disable-next-line no-restricted-imports -- This is the helper that the rule asks for.
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
+import { once } from 'node:events'
 import { DEADLINE_MS, eventually } from './eventually.ts'
 
 /** At least this much of the latest output is kept. */
@@ -24,6 +26,15 @@ export class TestProcess {
   /** Both streams, in the order of arrival. */
   output = ''
 
+  static node(args: readonly string[], options?: ProcessOptions): TestProcess {
+    return new TestProcess(process.execPath, args, options)
+  }
+
+  /** Starts Node.js with a channel for messages. Its errors appear in the test's own output. */
+  static fork(args: readonly string[], options?: ProcessOptions): TestProcess {
+    return TestProcess.node(args, { stdio: ['ignore', 'pipe', 'inherit', 'ipc'], ...options })
+  }
+
   constructor(program: string, args: readonly string[], options: ProcessOptions = {}) {
     this.child = spawn(program, args, options)
     // A program may exit without reading its input. Its exit code shows what happened.
@@ -42,6 +53,32 @@ export class TestProcess {
         resolve(code ?? signal!)
       })
     })
+  }
+
+  /** Calls the listener with each line from now on, except one that a kill has cut short. */
+  onLine(stream: 'stdout' | 'stderr', listener: (line: string) => void): void {
+    let rest = ''
+    this.child[stream]!.on('data', (text: string) => {
+      const lines = (rest + text).split('\n')
+      rest = lines.pop()!
+      for (const line of lines) listener(line)
+    })
+  }
+
+  /** Resolves with the next message of a forked process. Rejects if the process ends first. */
+  async nextMessage<T>(): Promise<T> {
+    const first = await Promise.race([once(this.child, 'message'), this.ended])
+    if (Array.isArray(first)) return first[0] as T
+    throw new Error(`the process ended with ${first} before: a message\n${this.output}`)
+  }
+
+  async prints(text: string, stream: 'stdout' | 'stderr' | 'output' = 'output'): Promise<void> {
+    await this.until(`${JSON.stringify(text)} in its ${stream}`, () => this[stream].includes(text))
+  }
+
+  /** Waits for the end. `code` is the exit code or the signal. */
+  async result(): Promise<{ code: number | NodeJS.Signals; stdout: string; stderr: string }> {
+    return { code: await this.ended, stdout: this.stdout, stderr: this.stderr }
   }
 
   /** Waits like `eventually`, but fails at once if the process ends first. */
@@ -68,6 +105,11 @@ export class TestProcess {
       this.child.kill('SIGKILL')
     }
     return this.ended
+  }
+
+  /** Resolves once the process is gone. It may have ended already. */
+  async kill(): Promise<void> {
+    await this.stop('SIGKILL')
   }
 }
 

@@ -1,13 +1,14 @@
 // Tests the writer of the Kubernetes scenarios, which checks that no acknowledged write is lost. It
 // must distinguish a member's response from that of any other server that a connection reaches.
 
-import { spawn } from 'node:child_process'
 import { createServer } from 'node:http'
 import type { AddressInfo, Server } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { eventually } from './eventually.ts'
+import { killAfterTest } from './kill-after-test.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from './process-cluster.ts'
+import { TestProcess } from './test-process.ts'
 
 const WRITER = fileURLToPath(new URL('../e2e/support/writer-pod.mjs', import.meta.url))
 
@@ -36,8 +37,7 @@ async function portOf(server: Server): Promise<number> {
 async function startWriter(targetPort: number): Promise<<T>(question: string) => Promise<T>> {
   const [port] = (await freePorts(1)) as [number]
   const env = { ...process.env, TARGET: `http://127.0.0.1:${targetPort}`, PORT: String(port) }
-  const child = spawn(process.execPath, [WRITER], { env, stdio: 'inherit' })
-  onTestFinished(() => void child.kill('SIGKILL'))
+  killAfterTest(TestProcess.node([WRITER], { env, stdio: 'inherit' }))
   return async (question) => (await fetch(`http://127.0.0.1:${port}/${question}`)).json() as never
 }
 

@@ -1,11 +1,11 @@
 // Tests the first moments of both images. A stop signal that arrives before anything is loaded
 // takes effect, and later ones are left to the running program.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
+import { killAfterTest } from '../support/kill-after-test.ts'
+import { TestProcess } from '../support/test-process.ts'
 
 const ENTRIES = ['member', 'operator'].map((part) => ({
   part,
@@ -20,7 +20,7 @@ async function runWith(
   entry: string,
   main: string,
   signal: NodeJS.Signals,
-): Promise<number | null> {
+): Promise<number | NodeJS.Signals> {
   const hooks = `
     import { registerHooks } from 'node:module'
     registerHooks({
@@ -30,14 +30,9 @@ async function runWith(
           : next(url, context),
     })`
   const preload = `data:text/javascript,${encodeURIComponent(hooks)}`
-  const child = spawn(process.execPath, ['--import', preload, entry], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
-  const exited = once(child, 'exit') as Promise<[number | null]>
-  await once(child.stdout, 'data')
-  child.kill(signal)
-  const [code] = await exited
-  return code
+  const program = killAfterTest(TestProcess.node(['--import', preload, entry]))
+  await program.until('its first output', () => program.stdout !== '')
+  return program.stop(signal)
 }
 
 const LOADING = `process.stdout.write('loading'); await new Promise((r) => setTimeout(r, 60_000))`

@@ -62,14 +62,14 @@ test('each command of the plugin does its work through the API server', async ()
 
   const served = plugin.start(`console ${IN}`)
   onTestFinished(() => served.kill())
-  const [link] = await served.prints(/^http:\S+(?=\n)/)
+  const [link] = await served.printsMatch(/^http:\S+(?=\n)/)
   expect((await fetch(link)).headers.get('content-type')).toContain('text/html')
   expect(await (await fetch(new URL('../v1/kv/greeting', link))).text()).toBe('value-CANARY')
 
   const { leader } = JSON.parse(await plugin.must(`transfer-leader ${IN} -o json`)) as {
     leader: string
   }
-  await follow.prints(new RegExp(` ${leader} INFO .*leader.* term=(?!1\\b)`))
+  await follow.printsMatch(new RegExp(` ${leader} INFO .*leader.* term=(?!1\\b)`))
   const times = (await plugin.must(`logs ${IN}`))
     .trim()
     .split('\n')

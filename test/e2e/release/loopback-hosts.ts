@@ -1,16 +1,14 @@
 // The hosts that a release is published to, on loopback: a container registry, an npm registry
 // and a download server. None of them forwards a request anywhere.
 
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { basename, join } from 'node:path'
 import { ROOT } from '../../support/documents.ts'
-import { eventually } from '../../support/eventually.ts'
+import { TestProcess } from '../../support/test-process.ts'
 
 const VERDACCIO = 'node_modules/.cache/raftbase-npm-registry/node_modules/.bin/verdaccio'
-const OUTPUT_CHARS_MAX = 20_000
 
 export class LoopbackHosts {
   readonly #directory: string
@@ -75,19 +73,8 @@ export class LoopbackHosts {
   }
 
   async #start(command: string, args: readonly string[], readyText: string): Promise<void> {
-    const child = spawn(command, args, { stdio: ['ignore', 'pipe', 'pipe'] })
-    await once(child, 'spawn')
-    const closed = once(child, 'close')
-    this.#cleanup.defer(async () => {
-      child.kill('SIGKILL')
-      await closed
-    })
-    let output = ''
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.setEncoding('utf8').on('data', (text: string) => {
-        output = (output + text).slice(-OUTPUT_CHARS_MAX)
-      })
-    }
-    await eventually(command, () => output.includes(readyText), { explain: () => output })
+    const server = new TestProcess(command, args, { stdio: ['ignore', 'pipe', 'pipe'] })
+    this.#cleanup.defer(() => server.kill())
+    await server.prints(readyText)
   }
 }

@@ -1,8 +1,8 @@
 // Runs kubectl and helm against this run's cluster, which KUBECONFIG names. The error of a failed
 // command includes its output.
 
-import { spawn } from 'node:child_process'
 import { type CommandResult, runCommand } from '../../support/command.ts'
+import { TestProcess } from '../../support/test-process.ts'
 
 export interface KubectlOptions {
   readonly timeoutMs?: number
@@ -103,32 +103,23 @@ export function watchObject(watched: {
  */
 export class WatchedCommand {
   readonly lines: { readonly atMs: number; readonly text: string }[] = []
-  readonly #child
-  readonly #closed: Promise<void>
+  readonly #process: TestProcess
 
   constructor(args: readonly string[]) {
-    this.#child = spawn('kubectl', args, { stdio: ['ignore', 'pipe', 'inherit'] })
-    this.#closed = new Promise((resolve) => this.#child.once('close', () => resolve()))
-    let rest = ''
-    this.#child.stdout.setEncoding('utf8').on('data', (text: string) => {
-      const parts = (rest + text).split('\n')
-      rest = parts.pop()!
-      for (const line of parts) this.lines.push({ atMs: performance.now(), text: line })
-    })
+    this.#process = new TestProcess('kubectl', args, { stdio: ['ignore', 'pipe', 'inherit'] })
+    this.#process.onLine('stdout', (text) => this.lines.push({ atMs: performance.now(), text }))
   }
 
   get hasEnded(): boolean {
-    return this.#child.exitCode !== null || this.#child.signalCode !== null
+    return this.#process.hasEnded
   }
 
   /** Resolves once the command has exited by itself and its last line has arrived. */
   async ends(): Promise<void> {
-    await this.#closed
+    await this.#process.ended
   }
 
   async stop(): Promise<void> {
-    if (this.hasEnded) return
-    this.#child.kill('SIGKILL')
-    await this.#closed
+    await this.#process.kill()
   }
 }

@@ -1,19 +1,20 @@
 // Tests how our processes start, stop and exit. They run as child processes, because the subject is
 // signals and exit codes.
 
-import { execFileSync, spawn } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { Lifecycle } from '../../../lib/process/lifecycle.ts'
 import { createLogger } from '../../../lib/telemetry/logger.ts'
 import { eventually } from '../../support/eventually.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
+import { TestProcess } from '../../support/test-process.ts'
 
 interface Ended {
-  readonly code: number | null
+  readonly code: number | NodeJS.Signals
   readonly lines: readonly Record<string, unknown>[]
 }
 
@@ -37,17 +38,11 @@ function programOf(start: string, stopTimeoutMs = 20_000): string {
 /** Starts a process whose `start` is the given code. Resolves once it prints "up" or exits. */
 async function startProcess(start: string, stopTimeoutMs?: number) {
   const program = programOf(start, stopTimeoutMs)
-  const child = spawn(process.execPath, ['--input-type=module', '-e', program])
-  onTestFinished(() => void child.kill('SIGKILL'))
+  const running = killAfterTest(TestProcess.node(['--input-type=module', '-e', program]))
   const lines: Record<string, unknown>[] = []
-  createInterface({ input: child.stderr }).on('line', (line) => {
-    lines.push(JSON.parse(line) as Record<string, unknown>)
-  })
-  const ended = once(child, 'close').then(
-    ([code]): Ended => ({ code: code as number | null, lines }),
-  )
-  await Promise.race([once(child.stdout, 'data'), ended])
-  return { child, ended }
+  running.onLine('stderr', (line) => lines.push(JSON.parse(line) as Record<string, unknown>))
+  await running.until('its start', () => running.stdout !== '' || running.hasEnded)
+  return { child: running.child, ended: running.ended.then((code): Ended => ({ code, lines })) }
 }
 
 const messages = ({ lines }: Ended) => lines.map((line) => line['msg'])
@@ -74,7 +69,7 @@ describe('SIGHUP', () => {
        return up({ stop: async () => {} })`,
     )
     child.kill('SIGHUP')
-    await once(child.stdout, 'data')
+    await once(child.stdout!, 'data')
     child.kill('SIGTERM')
     const end = await ended
     expect({ code: end.code, messages: messages(end) }).toEqual({
@@ -95,9 +90,9 @@ describe('SIGHUP', () => {
     writeFileSync(program, programOf(`return up({ stop: async () => { ${stop} } })`))
     // A terminal of its own, which closes with the program that made it.
     const command = `exec '${process.execPath}' '${program}'`
-    const terminal = spawn('script', ['-qec', command, '/dev/null'])
-    await once(terminal.stdout, 'data')
-    terminal.kill('SIGKILL')
+    const terminal = killAfterTest(new TestProcess('script', ['-qec', command, '/dev/null']))
+    await terminal.prints('up')
+    await terminal.kill()
     expect(await eventually('a stop', () => existsSync(mark) || undefined)).toBe(true)
   })
 })

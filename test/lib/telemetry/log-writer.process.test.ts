@@ -1,12 +1,11 @@
 // An unwritable log neither blocks nor ends the process. Its memory is bounded, and the gap is
 // reported.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { createInterface } from 'node:readline'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { LogWriter } from '../../../lib/telemetry/log-writer.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
 import { ManualTimers } from '../../support/manual-timers.ts'
+import { TestProcess } from '../../support/test-process.ts'
 
 /** A standard error that accepts only as many bytes as the test allows. */
 function sink() {
@@ -98,40 +97,40 @@ const MANY_LINES = `
 
 function start(redirection: string) {
   const command = `exec "$0" --input-type=module -e "$1" ${redirection}`
-  const child = spawn('/bin/sh', ['-c', command, process.execPath, MANY_LINES])
-  onTestFinished(() => void child.kill('SIGKILL'))
-  return { child, exited: once(child, 'close') as Promise<[number | null]> }
+  return killAfterTest(new TestProcess('/bin/sh', ['-c', command, process.execPath, MANY_LINES]))
 }
 
 describe('a process goes on', () => {
   test.skipIf(process.platform !== 'linux')('when the disk behind its log is full', async () => {
-    const { child, exited } = start('2>/dev/full')
-    await once(child.stdout, 'data')
-    child.stdin.write('end')
-    expect((await exited)[0]).toBe(3)
+    const program = start('2>/dev/full')
+    await program.prints('done', 'stdout')
+    program.child.stdin!.write('end')
+    expect(await program.ended).toBe(3)
   })
 
   test('when the reader of its log has gone', async () => {
-    const { child, exited } = start('')
-    child.stderr.destroy()
-    await once(child.stdout, 'data')
-    child.stdin.write('end')
-    expect((await exited)[0]).toBe(3)
+    const program = start('')
+    program.child.stderr!.destroy()
+    await program.prints('done', 'stdout')
+    program.child.stdin!.write('end')
+    expect(await program.ended).toBe(3)
   })
 
   test('when the reader of its log stalls, and reports the dropped lines once it resumes', async () => {
-    const { child, exited } = start('')
-    await once(child.stdout, 'data')
+    const program = start('')
+    program.child.stderr!.pause()
+    await program.prints('done', 'stdout')
     const lines: { msg: string; droppedCount?: number }[] = []
     const gap = Promise.withResolvers<void>()
-    createInterface({ input: child.stderr }).on('line', (text) => {
+    program.onLine('stderr', (text) => {
       const read = JSON.parse(text) as (typeof lines)[number]
       lines.push(read)
       if (read.droppedCount !== undefined) gap.resolve()
     })
+    program.child.stderr!.resume()
     await gap.promise
-    child.stdin.write('end')
-    expect((await exited)[0]).toBe(3)
+    program.child.stdin!.write('end')
+    expect(await program.ended).toBe(3)
     const { droppedCount } = lines.at(-2)!
     expect(lines.at(-1)!.msg).toBe('last')
     expect(lines.length - 2 + droppedCount!).toBe(3000)

@@ -1,7 +1,8 @@
 // The rejections that `close` causes are quiet, so its warning is the only sign of a lost write.
 
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { BUNDLED_LIBRARY } from '../../support/bundled-member.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
 import { TestProcess } from '../../support/test-process.ts'
 
 test('a program that exits right after close still warns of the writes given up', async () => {
@@ -15,7 +16,7 @@ test('a program that exits right after close still warns of the writes given up'
     await cluster.close()
     process.exit(3)`
   const program = new TestProcess(process.execPath, ['--input-type=module', '-e', code])
-  onTestFinished(async () => void (await program.stop('SIGKILL')))
+  killAfterTest(program)
   expect(await program.ended).toBe(3)
   expect(program.stderr).toContain('close() gave up on writes')
 })

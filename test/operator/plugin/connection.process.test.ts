@@ -257,7 +257,7 @@ describe.runIf(hasApiServer('logins'))('on a real API server', () => {
         KUBECONFIG: kubeconfig({ exec }),
       })
       onTestFinished(() => running.kill())
-      await running.prints(/Which\?/)
+      await running.printsMatch(/Which\?/)
       running.type(
         `${write('admin.json', { ...execCredential('admin'), status: { token: server.token } })}\n`,
       )

@@ -1,13 +1,14 @@
 // This library's locks beside those of the released 0.3.0 library and of etcdctl, on members of
 // either version.
 
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import * as library from '../../../member/src/sdk/index.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
 import { checkOutRelease } from '../../support/released.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { findProgram, hasPrograms } from '../../support/tools.ts'
 
 const NAME = 'event/2'
@@ -19,13 +20,12 @@ type Contender = (work: () => Promise<void>) => Promise<unknown>
 
 function etcdctl(endpoints: string, args: readonly string[]): Contender {
   return async (work) => {
-    const child = spawn(findProgram('etcdctl')!, [`--endpoints=${endpoints}`, ...args])
-    onTestFinished(() => void child.kill('SIGKILL'))
+    const holder = new TestProcess(findProgram('etcdctl')!, [`--endpoints=${endpoints}`, ...args])
+    killAfterTest(holder)
     // It prints its key once it holds the lock, and releases the lock when it is interrupted.
-    await once(child.stdout, 'data')
+    await once(holder.child.stdout!, 'data')
     await work()
-    child.kill('SIGINT')
-    await once(child, 'exit')
+    await holder.stop('SIGINT')
   }
 }
 

@@ -1,14 +1,15 @@
 // 300 clients in three processes log in, and share a machine and a topic while the leader is killed.
 // The test prints what a client costs the members, which docs/clients.md quotes.
 
-import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import { connect } from '../../../member/src/sdk/index.ts'
 import { eventually } from '../../support/eventually.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
 import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { basic, ROOT_LOGIN, UserAdmin } from '../../support/user-admin.ts'
 import type { Order, View } from './support/client-crowd.ts'
 
@@ -17,21 +18,13 @@ const CLIENTS = 300
 const MEASURED_CALLS = 100
 const IDLE_SECONDS = 10
 
-function startCrowd(): ChildProcess {
-  const child = fork(join(import.meta.dirname, 'support/client-crowd.ts'), { execArgv: [] })
-  onTestFinished(() => void child.kill('SIGKILL'))
-  return child
+function startCrowd(): TestProcess {
+  return killAfterTest(TestProcess.fork([join(import.meta.dirname, 'support/client-crowd.ts')]))
 }
 
-async function order<T>(crowds: readonly ChildProcess[], what: Order): Promise<T[]> {
-  const answers = crowds.map((child) => {
-    const { promise, resolve, reject } = Promise.withResolvers<T[]>()
-    const onExit = (): void => reject(new Error(`a process of clients exited in ${what.type}`))
-    child.once('exit', onExit).once('message', (answer) => resolve(answer as T[]))
-    child.send(what, (error) => error !== null && reject(error))
-    return promise.finally(() => child.off('exit', onExit))
-  })
-  return (await Promise.all(answers)).flat()
+async function order<T>(crowds: readonly TestProcess[], what: Order): Promise<T[]> {
+  for (const { child } of crowds) child.send(what)
+  return (await Promise.all(crowds.map((crowd) => crowd.nextMessage<T[]>()))).flat()
 }
 
 /** Sums a metric over all members. */
@@ -65,7 +58,7 @@ function leaderOf({ members }: ProcessCluster): Promise<MemberProcess> {
 /** Waits for the checkpoint that follows commands after five seconds. */
 const settle = () => sleep(12_000)
 
-async function measure(cluster: ProcessCluster, crowds: readonly ChildProcess[]) {
+async function measure(cluster: ProcessCluster, crowds: readonly TestProcess[]) {
   const cpuMs = async (work: () => Promise<unknown>): Promise<number> => {
     const before = await total(cluster, 'process_cpu_seconds_total')
     await work()

@@ -4,11 +4,10 @@
 // capacity and the members can refuse it while still working. Capacity is measured in the same run,
 // before and after.
 
-import { fork } from 'node:child_process'
-import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { test, vi } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { FaultRun } from './support/fault-run.ts'
 import type { FloodCount, FloodOrder } from './support/flood.ts'
 
@@ -36,7 +35,9 @@ interface Flooded extends FloodCount {
 }
 
 class FloodProgram {
-  readonly #child = fork(fileURLToPath(new URL('support/flood.ts', import.meta.url)))
+  readonly #process = TestProcess.fork([
+    fileURLToPath(new URL('support/flood.ts', import.meta.url)),
+  ])
   readonly #run: FaultRun
 
   constructor(run: FaultRun) {
@@ -45,8 +46,8 @@ class FloodProgram {
 
   async run(order: Omit<FloodOrder, 'ports' | 'readPercent'>): Promise<Flooded> {
     const ports = this.#run.members.map(({ apiPort }) => apiPort)
-    this.#child.send({ ...order, ports, readPercent: READ_PERCENT } satisfies FloodOrder)
-    const [count] = (await once(this.#child, 'message')) as [FloodCount]
+    this.#process.child.send({ ...order, ports, readPercent: READ_PERCENT } satisfies FloodOrder)
+    const count = await this.#process.nextMessage<FloodCount>()
     const toMs = performance.now()
     const fromMs = toMs - 1000 * order.seconds
     const heldUpMs = this.#run.stalls.between(fromMs, toMs)
@@ -54,8 +55,8 @@ class FloodProgram {
     return { ...count, rate, fromMs, toMs }
   }
 
-  stop(): void {
-    this.#child.kill()
+  stop(): Promise<void> {
+    return this.#process.kill()
   }
 }
 
@@ -117,7 +118,7 @@ test('ten times the load is refused early, causes no election, and has no aftere
       await flood.run({ seconds: 3, connections: FLOOD_CONNECTIONS })
       await run.inMostRounds(() => overload(run, flood))
     } finally {
-      flood.stop()
+      await flood.stop()
     }
     for (const member of run.members) await run.failpoint(member, '')
   })

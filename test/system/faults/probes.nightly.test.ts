@@ -2,14 +2,15 @@
 // restarted: no quorum, a hung disk, and overload. It also tests how a member stops in each of
 // them.
 
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
 import type { Status } from '../../../member/src/wire/rest-contract.ts'
 import type { TimedResponse } from '../../support/asker.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { ResponseTimer, slowerThan, summaryOf } from './support/answers.ts'
 
 /**
@@ -95,14 +96,11 @@ test('a late response is detected, whether the event loop was busy or blocked', 
     const program = `require('http')
       .createServer((_, answer) => { ${pause} answer.end() })
       .listen(0, '127.0.0.1', function () { process.send(this.address().port) })`
-    const child = spawn(process.execPath, ['-e', program], {
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    })
-    onTestFinished(() => void child.kill('SIGKILL'))
-    const [port] = (await once(child, 'message')) as [number]
+    const server = killAfterTest(TestProcess.fork(['-e', program]))
+    const port = await server.nextMessage<number>()
     const told = await asked('late', {
       url: `http://127.0.0.1:${port}/`,
-      pid: child.pid!,
+      pid: server.child.pid!,
       count: 2,
     })
     expect(slowerThan(ANSWER_MS, told).length).toBeGreaterThan(0)

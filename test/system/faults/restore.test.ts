@@ -2,17 +2,19 @@
 // members run, with real processes and the real command line (docs/testing.md, F54, guarantee 6).
 // It also tests kills in the middle of a save and of a restore, and full disks.
 
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
 import { expectAtMostNightly, IS_NIGHTLY } from '../../support/nightly.ts'
 import { missingWrites, ProbeWriter } from '../../support/probe-writer.ts'
 import { freePorts, type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
 import { LAUNCHER, raftbase } from '../../member/tools/cli/support.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { canMount } from '../../support/tools.ts'
 
 if (IS_NIGHTLY) vi.setConfig({ testTimeout: 600_000 })
@@ -254,15 +256,14 @@ test('kill -9 in the middle of a restore leaves nothing, all, or what the same c
       afterMs: round * 15,
     })
     seen.push(await completed(dataDir, { restore, start }))
-    const child = spawn(process.execPath, [LAUNCHER, ...start], { stdio: 'ignore' })
-    const value = await eventually('the value', async () => {
+    const restored = killAfterTest(TestProcess.node([LAUNCHER, ...start]))
+    const value = await restored.until('the value', async () => {
       const url = `http://127.0.0.1:${api}/v1/kv/large-11`
       const answer = await fetch(url).catch(() => undefined)
       return answer?.status === 200 ? answer.text() : undefined
     })
     expect(value.length).toBe(1_400_000)
-    child.kill('SIGKILL')
-    await once(child, 'exit')
+    await restored.kill()
     await rm(dataDir, { recursive: true })
   }
   console.log(`a restore that was killed left: ${seen.join(', ')}`)
@@ -302,13 +303,12 @@ async function killed(
   },
 ): Promise<void> {
   const { directory, isUnderWay, afterMs } = options
-  const child = spawn(process.execPath, [LAUNCHER, ...argv], { stdio: 'ignore' })
-  const exited = once(child, 'exit')
+  const { child, ended } = killAfterTest(TestProcess.node([LAUNCHER, ...argv]))
   while (child.exitCode === null && !isUnderWay(await namesIn(directory))) {
     await new Promise((resolve) => setTimeout(resolve, 1))
   }
   const timer = setTimeout(() => child.kill('SIGKILL'), afterMs)
-  await exited
+  await ended
   clearTimeout(timer)
 }
 

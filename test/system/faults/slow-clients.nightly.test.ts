@@ -2,13 +2,13 @@
 // leader (X3). Each is closed at its timeout, no other client waits for them, and peers can still
 // connect.
 
-import { type ChildProcess, fork } from 'node:child_process'
-import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Operation } from '../../../member/src/simulator/checkers/history.ts'
 import { eventually } from '../../support/eventually.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
 import { ca, certificateFlags, client, get, startMember } from '../../support/secure-member.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { sleep } from './support/duration.ts'
 import { FaultRun } from './support/fault-run.ts'
 import type { SlowCounts, SlowKind, SlowOrder } from './support/slow-clients.ts'
@@ -31,25 +31,24 @@ const CHECK_MS = 1000
 const WAIT = { timeoutMs: 60_000 }
 
 class SlowClients {
-  readonly #child: ChildProcess
+  readonly #program: TestProcess
 
   /** Resolves once all requested connections have been attempted. */
   static async start(order: SlowOrder): Promise<SlowClients> {
-    const child = fork(fileURLToPath(new URL('support/slow-clients.ts', import.meta.url)))
-    onTestFinished(() => void child.kill())
-    child.send(order)
-    await once(child, 'message')
-    return new SlowClients(child)
+    const path = fileURLToPath(new URL('support/slow-clients.ts', import.meta.url))
+    const program = killAfterTest(TestProcess.fork([path]))
+    program.child.send(order)
+    await program.nextMessage()
+    return new SlowClients(program)
   }
 
-  private constructor(child: ChildProcess) {
-    this.#child = child
+  private constructor(program: TestProcess) {
+    this.#program = program
   }
 
-  async counts(): Promise<SlowCounts> {
-    this.#child.send('count')
-    const [counts] = (await once(this.#child, 'message')) as [SlowCounts]
-    return counts
+  counts(): Promise<SlowCounts> {
+    this.#program.child.send('count')
+    return this.#program.nextMessage()
   }
 
   /** Resolves once these groups have no open connection, with the longest lifetime in each. */
@@ -65,7 +64,7 @@ class SlowClients {
   }
 
   stop(): void {
-    this.#child.kill()
+    this.#program.child.kill()
   }
 }
 

@@ -1,14 +1,13 @@
 // Runs h2spec, the conformance suite for HTTP/2 and HPACK, against the client URL of a real member.
 // `make nightly-h2spec` builds it at the version that go.mod pins.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
+import { TestProcess } from '../../support/test-process.ts'
 
 const H2SPEC = join(import.meta.dirname, '../../../node_modules/.cache/raftbase-h2spec/h2spec')
 const CASE_COUNT = 146
@@ -57,13 +56,16 @@ async function h2spec(scheme: 'http' | 'https', memberCount: number, args: reado
   const report = join(cluster.directory, 'h2spec.xml')
   const target = ['--host=127.0.0.1', `--port=${member.clientPort}`]
   if (scheme === 'https') target.push('--tls', '--insecure')
-  const run = spawn(H2SPEC, [...target, '--strict', `--junit-report=${report}`, ...args], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
-  onTestFinished(() => void run.kill())
-  const [output] = await Promise.all([text(run.stdout), once(run, 'exit')])
+  const run = new TestProcess(
+    H2SPEC,
+    [...target, '--strict', `--junit-report=${report}`, ...args],
+    {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    },
+  )
+  const { stdout } = await killAfterTest(run).result()
   expect([child.exitCode, child.signalCode]).toEqual([null, null])
-  return { cases: casesOf(readFileSync(report, 'utf8')), failures: output.split('Failures:')[1] }
+  return { cases: casesOf(readFileSync(report, 'utf8')), failures: stdout.split('Failures:')[1] }
 }
 
 /** Names each case by its section and its position in the report. A skipped case has not passed. */

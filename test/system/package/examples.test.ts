@@ -1,8 +1,7 @@
 // Tests the programs in examples/ as a user who copies them would: installed with the tarball,
 // type-checked and run. `make test-package` builds the tarball and passes its path.
 
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,7 +10,9 @@ import { MEMBER_ARGS_VARIABLE } from '../../../lib/contracts/application.ts'
 import { connect } from '../../../member/src/sdk/index.ts'
 import { VERSION } from '../../../member/src/version.ts'
 import { freePorts } from '../../support/free-ports.ts'
+import { killAfterTest } from '../../support/kill-after-test.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { TARBALL } from './tarball.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -19,8 +20,7 @@ const NAMES = ['chat', 'counter', 'job-queue', 'live-configuration', 'scheduler'
 
 let folder = ''
 
-interface Program {
-  readonly child: ChildProcess
+interface Program extends TestProcess {
   readonly lines: string[]
 }
 
@@ -28,18 +28,11 @@ interface Program {
 function run(example: string, argv: readonly string[], environment = {}): Program {
   const cwd = join(folder, example)
   const env = { ...process.env, ...environment }
-  const child = spawn(process.execPath, argv, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const program = killAfterTest(TestProcess.node(argv, { cwd, env }))
   const lines: string[] = []
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.on('data', (chunk: Buffer) => lines.push(...chunk.toString().trim().split('\n')))
-  }
-  onTestFinished(async () => {
-    if (child.exitCode !== null || child.signalCode !== null) return
-    const ended = once(child, 'exit')
-    child.kill('SIGKILL')
-    await ended
-  })
-  return { child, lines }
+  program.onLine('stdout', (line) => lines.push(line))
+  program.onLine('stderr', (line) => lines.push(line))
+  return Object.assign(program, { lines })
 }
 
 /** Returns an expression for scheduler.ts that picks the port of its member. */
@@ -112,16 +105,15 @@ describe('the examples', () => {
       ['5', '5'],
       ['2', '7'],
     ] as const) {
-      const { child, lines } = run('counter', ['counter.ts', add])
-      await once(child, 'close')
+      const { ended, lines } = run('counter', ['counter.ts', add])
+      await ended
       expect(lines).toEqual([sum])
     }
   })
 
   test('the job queue passes its own simulation', async () => {
-    const { child, lines } = run('job-queue', ['queue.test.ts'])
-    await once(child, 'close')
-    expect({ exitCode: child.exitCode, lines }).toMatchObject({ exitCode: 0 })
+    const { ended, lines } = run('job-queue', ['queue.test.ts'])
+    expect({ exitCode: await ended, lines }).toMatchObject({ exitCode: 0 })
   })
 
   test('the configuration is printed whenever it changes', async () => {
@@ -144,10 +136,10 @@ describe('the examples', () => {
       '-data-dir=data',
     ]
     const variables = { [MEMBER_ARGS_VARIABLE]: JSON.stringify(member), HOST: '127.0.0.1' }
-    const start = async (): Promise<ChildProcess> => {
-      const { child, lines } = run('chat', ['server.ts'], { ...variables, PORT: String(port) })
-      await expect.poll(() => lines).toContain(`process ${child.pid} listens on ${url}`)
-      return child
+    const start = async (): Promise<Program> => {
+      const chat = run('chat', ['server.ts'], { ...variables, PORT: String(port) })
+      await chat.prints(`process ${chat.child.pid} listens on ${url}\n`)
+      return chat
     }
     const first = await start()
     const login = await fetch(`${url}/login`, {
@@ -155,8 +147,7 @@ describe('the examples', () => {
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ user: 'ada', password: 'correct horse' }),
     })
-    first.kill('SIGTERM')
-    expect(await once(first, 'exit')).toEqual([0, null])
+    expect(await first.stop()).toBe(0)
     await start()
     const headers = { cookie: login.headers.getSetCookie().join() }
     expect(await (await fetch(`${url}/stats`, { headers })).json()).toMatchObject({ accounts: 1 })

@@ -1,7 +1,7 @@
 // Tests the npm package as users get it: installed from the tarball into an empty directory outside
 // this repository. `make test-package` builds the tarball and passes its path.
 
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import {
   existsSync,
   lstatSync,
@@ -20,6 +20,7 @@ import { ENTRIES, fileOf } from '../../../member/package/entries.ts'
 import { VERSION } from '../../../member/src/version.ts'
 import { DEADLINE_MS, eventually } from '../../support/eventually.ts'
 import { freePortOffset } from '../../support/free-ports.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { STANDALONE_ENTRIES } from './project.ts'
 import { TARBALL } from './tarball.ts'
 
@@ -160,7 +161,7 @@ describe('the npm package', () => {
 
   test('starts three members that serve requests', async () => {
     const offset = await freePortOffset()
-    const dev = spawn('npx', ['raftbase', 'dev', `--port-offset=${offset}`], {
+    const dev = new TestProcess('npx', ['raftbase', 'dev', `--port-offset=${offset}`], {
       cwd: folder,
       detached: true,
       stdio: 'ignore',
@@ -296,8 +297,7 @@ describe('the npm package', () => {
  * Stops npx and its children as Ctrl-C does, and waits. Members exit with the process that started
  * them.
  */
-async function end(child: ChildProcess): Promise<void> {
-  const ended = new Promise((resolve) => child.once('close', resolve))
+async function end({ child, ended }: TestProcess): Promise<void> {
   process.kill(-child.pid!, 'SIGINT')
   const kill = setTimeout(() => process.kill(-child.pid!, 'SIGKILL'), END_MS)
   await ended

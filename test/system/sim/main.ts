@@ -11,6 +11,7 @@
 //   WORKERS=2         the number of processes
 //   LIMITS=7          shrinks limits that are constants in the source, by this seed (mutate.ts)
 
+// oxlint-disable-next-line no-restricted-imports -- `make sim` is a program with its own workers.
 import { execFileSync, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { QUICK_FLAGS } from '../../support/quick-node.ts'

@@ -2,10 +2,9 @@
 // within the seeds that it names. One process tries them one after another (switches.ts). Limits
 // are constants, so each seed of small limits needs its own process.
 
-import { type ChildProcess, fork } from 'node:child_process'
-import { once } from 'node:events'
 import { afterAll, expect, type TestContext, test } from 'vitest'
 import { QUICK_FLAGS } from '../../support/quick-node.ts'
+import { TestProcess } from '../../support/test-process.ts'
 import { MUTANTS } from './mutants.ts'
 import type { MutantRequest, MutantResult } from './mutant-runner.ts'
 
@@ -13,43 +12,30 @@ const here = import.meta.dirname
 const OPTIONS = { timeout: 600_000 }
 
 /** The idle process for each seed of small limits. A process that has not responded is killed. */
-const idle = new Map<number | undefined, ChildProcess>()
-afterAll(async () => {
-  for (const child of idle.values()) {
-    child.disconnect()
-    await once(child, 'exit')
-  }
-})
+const idle = new Map<number | undefined, TestProcess>()
+afterAll(() => Promise.all([...idle.values()].map((runner) => runner.kill())))
 
-function start(limits: number | undefined): ChildProcess {
+function start(limits: number | undefined): TestProcess {
   const execArgv = [...QUICK_FLAGS, '--import', `${here}/mutate.ts`]
   const env = { ...process.env, SIM_MUTANT: 'switched', LIMITS: String(limits ?? '') }
-  const child = fork(`${here}/mutant-runner.ts`, { execArgv, env })
-  return child.once('exit', () => {
-    if (idle.get(limits) === child) idle.delete(limits)
-  })
+  return TestProcess.fork([...execArgv, `${here}/mutant-runner.ts`], { env })
 }
 
-function ask(
+async function ask(
   question: MutantRequest,
   context: TestContext,
   limits?: number,
 ): Promise<MutantResult> {
-  const child = idle.get(limits) ?? start(limits)
+  const kept = idle.get(limits)
+  const runner = kept?.hasEnded === false ? kept : start(limits)
   idle.delete(limits)
-  context.onTestFinished(() => {
-    if (idle.get(limits) !== child) child.kill()
+  context.onTestFinished(async () => {
+    if (idle.get(limits) !== runner) await runner.kill()
   })
-  return new Promise((resolve, reject) => {
-    const onExit = (code: number | null): void =>
-      reject(new Error(`mutant-runner.ts ended with ${code}`))
-    child.once('exit', onExit).once('message', (result: MutantResult) => {
-      child.off('exit', onExit)
-      idle.set(limits, child)
-      resolve(result)
-    })
-    child.send(question)
-  })
+  runner.child.send(question)
+  const result = await runner.nextMessage<MutantResult>()
+  idle.set(limits, runner)
+  return result
 }
 
 test.for(MUTANTS)('a build in which $what is caught ($name)', OPTIONS, async (mutant, context) => {

@@ -1,6 +1,7 @@
 // Owns the folder on a real disk where members keep their data, and every process that a run
 // starts. Neither outlives the run.
 
+// oxlint-disable-next-line no-restricted-imports -- Benchmarks must not spend CPU on output.
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs'

@@ -1,10 +1,10 @@
 // Tests an embedded leader whose program blocks its event loop.
 
-import { fork } from 'node:child_process'
-import { once } from 'node:events'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { startMember } from '../../../../member/src/sdk/index.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { settingsOf } from './support/embedded.ts'
 
 const BLOCKED_MS = 3000
@@ -12,15 +12,11 @@ const BLOCKED_MS = 3000
 test('an embedded leader keeps serving all clients while its program is blocked for three seconds', async () => {
   const [first, ...rest] = await settingsOf(3)
   const path = join(import.meta.dirname, 'support/blocking-program.ts')
-  const program = fork(path, [JSON.stringify(first)])
-  onTestFinished(async () => {
-    const ended = once(program, 'exit')
-    program.disconnect()
-    await ended
-  })
+  const program = killAfterTest(TestProcess.fork([path, JSON.stringify(first)]))
+  const started = program.nextMessage()
   const members = await Promise.all(rest.map((settings) => startMember(settings)))
   onTestFinished(async () => void (await Promise.all(members.map((member) => member.close()))))
-  await once(program, 'message')
+  await started
   const [member] = members
   await member!.kv.put('a', '0')
   // A leadership transfer is refused until the program's member has caught up, and may fail on a
@@ -37,8 +33,8 @@ test('an embedded leader keeps serving all clients while its program is blocked 
   await vi.waitFor(mustLead, { timeout: 30_000, interval: 200 })
   await member!.kv.put('a', '0')
   const { term } = member!.state.status
-  const awake = once(program, 'message')
-  program.send(BLOCKED_MS)
+  const awake = program.nextMessage()
+  program.child.send(BLOCKED_MS)
   const untilMs = performance.now() + BLOCKED_MS
   let count = 0
   while (performance.now() < untilMs) {

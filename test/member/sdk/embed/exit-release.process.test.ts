@@ -1,9 +1,10 @@
 // A process that ends without `close` gives up what it holds. The leases here would last an hour.
 
 import { randomInt } from 'node:crypto'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { type Cluster, openCluster, type OpenOptions } from '../../../../member/src/sdk/index.ts'
 import { BUNDLED_LIBRARY } from '../../../support/bundled-member.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
 import { COMPILE_CACHE } from '../../../support/quick-node.ts'
 import { TestProcess } from '../../../support/test-process.ts'
 import { BASE_PORT, newSecret } from '../../server/discovery/platform.ts'
@@ -25,7 +26,7 @@ async function holder(options: OpenOptions, handler: string, variables = {}): Pr
     cluster.partitions('a', 1, work)`
   const env = { NODE_COMPILE_CACHE: COMPILE_CACHE, ...variables }
   const program = new TestProcess(process.execPath, ['--input-type=module', '-e', code], { env })
-  onTestFinished(async () => void (await program.stop('SIGKILL')))
+  killAfterTest(program)
   await program.until('both are held', () => program.stdout === 'holds\nholds\n')
   return program
 }

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { MEMBER_ARGS_VARIABLE } from '../../../../lib/contracts/application.ts'
 import { CLIENT_VARIABLE } from '../../../../lib/contracts/client-pod.ts'
 import type { OpenOptions } from '../../../../member/src/sdk/index.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
 import { ProcessCluster } from '../../../support/process-cluster.ts'
 import { TestProcess } from '../../../support/test-process.ts'
 import { LIBRARY, Platform } from '../../server/discovery/platform.ts'
@@ -20,7 +21,7 @@ test('every mode says whether it can serve, reports changes, and saves snapshots
   const start = (options: OpenOptions, env: NodeJS.ProcessEnv = {}): TestProcess => {
     const args = [PROGRAM, LIBRARY, JSON.stringify(options)]
     const program = new TestProcess(process.execPath, args, { cwd: platform.folder, env })
-    onTestFinished(async () => void (await program.stop('SIGKILL')))
+    killAfterTest(program)
     return program
   }
   for (const member of others) cluster.start(member)

@@ -2,8 +2,6 @@
 // connections, lost responses and encryption. Keys and endpoint are always given, and the library's
 // lookup at a cloud's metadata address is switched off.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { type IncomingMessage, request, type ServerResponse } from 'node:http'
 import { join } from 'node:path'
@@ -21,6 +19,7 @@ import {
   vi,
 } from 'vitest'
 import { testCa, leaf } from '../../../support/certificates.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
 import { freePorts } from '../../../support/process-cluster.ts'
 import {
   canMountSmallDisks,
@@ -30,6 +29,7 @@ import {
   type S3Server,
   startS3Server,
 } from '../../../support/s3-server.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { REPOSITORY } from '../../tools/cli/support.ts'
 import {
   backup,
@@ -157,9 +157,7 @@ async function stopUpload(signal: NodeJS.Signals) {
     `--termination-log=${log}`,
   ]
   const argv = [join(REPOSITORY, 'member/src/entry.ts'), 'backup', 'take', location, ...flags]
-  const child = spawn(process.execPath, argv, { env: ENVIRONMENT, stdio: 'ignore' })
-  onTestFinished(() => void child.kill('SIGKILL'))
-  const ended = once(child, 'exit')
+  const { child, ended } = killAfterTest(TestProcess.node(argv, { env: ENVIRONMENT }))
   await vi.waitFor(async () => {
     const progress: unknown = await (await fetch(`http://127.0.0.1:${port}/progress`)).json()
     expect(progress).toEqual({ phase: 'uploading', bytes: 9 * MIB })
@@ -170,7 +168,7 @@ async function stopUpload(signal: NodeJS.Signals) {
   // A command that does not wait for its part exits within this time.
   const waited = await Promise.race([ended.then(() => false), sleep(1000, true)])
   if (waited && signal !== 'SIGKILL') part.pass()
-  const exitCode: unknown = (await ended)[0]
+  const exitCode = await ended
   return { exitCode, waited, message: readFileSync(log, 'utf8') }
 }
 

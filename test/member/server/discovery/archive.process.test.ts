@@ -63,7 +63,7 @@ test.runIf(HAS_S3)('a wrong bucket or credential is named, and gives no cluster'
       { AWS_ACCESS_KEY_ID: '' },
     ].map((wrong) => ({ environment: { ...right, ...wrong } })),
   )
-  expect(await missing!.exited).toEqual([1, null])
+  expect(await missing!.ended).toBe(1)
   expect(missing!.stderr).toMatch(/RAFTBASE_ARCHIVE .*no AWS_ACCESS_KEY_ID.*RAFTBASE_S3_AMBIENT/)
   await untilSaid(platform, 'openCluster() waits')
   expect(bucket!.stderr).toMatch(/RAFTBASE_ARCHIVE cannot be used.*NoSuchBucket/)

@@ -2,13 +2,10 @@
 // of its own, and its RAFTBASE_DISCOVER lists the instances that run when it starts.
 
 import assert from 'node:assert/strict'
-import { type ChildProcess, spawn } from 'node:child_process'
 import { randomBytes, randomInt } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { onTestFinished } from 'vitest'
 import { addressOf } from '../../../../member/src/server/discovery/addresses.ts'
 import { HttpsDiscovery } from '../../../../member/src/server/discovery/network.ts'
@@ -17,6 +14,7 @@ import { credentialsFrom } from '../../../../member/src/server/discovery/secret.
 import { connect } from '../../../../member/src/sdk/index.ts'
 import { BUNDLED_MEMBER } from '../../../support/bundled-member.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 
 export const LIBRARY = join(BUNDLED_MEMBER, '../plain/bundle/embed.cjs')
 /** This is below the ports that other tests use. */
@@ -32,16 +30,13 @@ interface InstanceOptions {
   readonly library?: string
 }
 
-export interface Instance {
+export interface Instance extends TestProcess {
   readonly host: string
   readonly dataDir: string
-  readonly child: ChildProcess
   readonly manner: InstanceOptions['manner']
-  readonly exited: Promise<unknown[]>
   readonly failures: string[]
   acknowledged: number
   watched: number
-  stderr: string
 }
 
 export const newSecret = (): string => randomBytes(32).toString('hex')
@@ -97,9 +92,8 @@ export class Platform {
 
   async stop(instances: readonly Instance[]): Promise<void> {
     for (const { child } of instances) child.kill('SIGTERM')
-    for (const { exited, manner } of instances) {
-      const expected = manner === 'unhandled' ? [null, 'SIGTERM'] : [0, null]
-      assert.deepEqual(await exited, expected, this.output)
+    for (const { ended, manner } of instances) {
+      assert.equal(await ended, manner === 'unhandled' ? 'SIGTERM' : 0, this.output)
     }
   }
 
@@ -113,8 +107,7 @@ export class Platform {
   }
 
   async kill(instances: readonly Instance[]): Promise<void> {
-    for (const { child } of instances) child.kill('SIGKILL')
-    await Promise.all(instances.map(({ exited }) => exited))
+    await Promise.all(instances.map((instance) => instance.kill()))
   }
 
   /** Resolves with the voters, once the cluster has exactly `count` of them and all serve. */
@@ -175,18 +168,10 @@ export class Platform {
     const { NODE_OPTIONS, NODE_COMPILE_CACHE, LOG } = process.env
     const program = join(import.meta.dirname, 'instance-program.ts')
     const env = { NODE_OPTIONS, NODE_COMPILE_CACHE, LOG, ...this.environment, ...own }
-    const child = spawn(process.execPath, [program, library, manner], { cwd: this.folder, env })
-    const counts = { acknowledged: 0, watched: 0, failures: [], stderr: '' }
-    const instance: Instance = {
-      host,
-      dataDir,
-      manner,
-      child,
-      exited: once(child, 'close'),
-      ...counts,
-    }
-    child.stderr.on('data', (text) => (instance.stderr += String(text)))
-    createInterface(child.stdout).on('line', (line) => {
+    const running = TestProcess.node([program, library, manner], { cwd: this.folder, env })
+    const counts = { acknowledged: 0, watched: 0, failures: [] }
+    const instance: Instance = Object.assign(running, { host, dataDir, manner, ...counts })
+    instance.onLine('stdout', (line) => {
       const [kind, value] = line.split(' ')
       if (kind === 'acknowledged' || kind === 'watched') instance[kind] = Number(value)
       else instance.failures.push(`${host} ${line}`)

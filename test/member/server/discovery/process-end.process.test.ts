@@ -1,12 +1,10 @@
 // A program with discovery ends as it would without raftbase, but only after the handover. Each
 // program here is the only voter, and runs the lines that the test sends it.
 
-import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { eventually } from '../../../support/eventually.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { BASE_PORT, LIBRARY, newSecret } from './platform.ts'
 
 const PROGRAM = `
@@ -25,19 +23,16 @@ async function start(code: string, given: NodeJS.ProcessEnv = {}, launcher: stri
   const own = { RAFTBASE_LISTEN_HOST: host, RAFTBASE_BASE_PORT: String(BASE_PORT) }
   const env = { PATH: process.env['PATH'], RAFTBASE_VOTERS: '1', ...shared, ...own }
   const [command, ...argv] = [...launcher, process.execPath, '-e', PROGRAM]
-  const child = spawn(command, argv, { cwd, env, detached: true })
-  const ended = once(child, 'close').then(([exitCode, signal]): unknown => exitCode ?? signal)
+  const program = new TestProcess(command, argv, { cwd, env, detached: true })
+  const { child, ended } = program
   onTestFinished(async () => {
     if ((child.exitCode ?? child.signalCode) === null) process.kill(-child.pid!, 'SIGKILL')
     await ended
     rmSync(cwd, { recursive: true })
   })
-  let output = ''
-  for (const one of [child.stdout, child.stderr]) one.on('data', (text) => (output += String(text)))
-  const count = (text: string): number => output.split(text).length - 1
-  const prints = (text: string) =>
-    eventually(text, () => count(text) > 0, { explain: () => output })
-  const run = (line: string): void => void child.stdin.write(`${line.replaceAll('\n', ';')}\n`)
+  const count = (text: string): number => program.output.split(text).length - 1
+  const prints = (text: string) => program.prints(text)
+  const run = (line: string): void => void child.stdin!.write(`${line.replaceAll('\n', ';')}\n`)
   run(code)
   await prints('result')
   const successor = { ...shared, RAFTBASE_DISCOVER: host, RAFTBASE_CREATE: 'never' }

@@ -1,7 +1,6 @@
 // Tests when a peer counts as lost, with connections that close, return, hang and die
 // (docs/testing.md, F1, F23, F38).
 
-import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { afterEach, expect, test } from 'vitest'
@@ -11,8 +10,10 @@ import {
   tcpNetwork,
 } from '../../../../member/src/store/transport/peer-transport.ts'
 import { DEADLINE_MS, eventually } from '../../../support/eventually.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
 import { ManualTimers } from '../../../support/manual-timers.ts'
 import { expectAtMostNightly } from '../../../support/nightly.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import {
   addressOf,
   heartbeat,
@@ -33,24 +34,18 @@ import {
   welcome,
 } from './raw-peer.ts'
 
-const children: ChildProcess[] = []
 const proxies: Proxy[] = []
 
 afterEach(async () => {
-  for (const child of children.splice(0)) child.kill('SIGKILL')
   for (const proxy of proxies.splice(0)) await proxy.close()
 })
 
-async function startChild(
-  number: number,
-  peer: TestMember,
-): Promise<{ child: ChildProcess; url: string }> {
+async function startChild(number: number, peer: TestMember) {
   const script = fileURLToPath(new URL('child-member.ts', import.meta.url))
   const args = [script, String(number), String(Number.parseInt(peer.id, 16)), peer.url]
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
-  children.push(child)
-  const [line] = (await once(child.stdout, 'data')) as [Buffer]
-  return { child, url: `http://127.0.0.1:${Number(String(line))}` }
+  const program = killAfterTest(TestProcess.node(args))
+  await program.prints('\n', 'stdout')
+  return { program, url: `http://127.0.0.1:${Number(program.stdout)}` }
 }
 
 /** Returns when `member` last heard `peer`, or 0. */
@@ -77,14 +72,12 @@ async function startBehindProxies(
 test('a killed process is lost within milliseconds, once (F1)', async () => {
   // The timeout is so long that only the refused dial can reveal the loss.
   const a = await startMember({ number: 1, limits: { peerLostMs: 4000 } })
-  const { child, url } = await startChild(2, a)
+  const { program, url } = await startChild(2, a)
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [url] }])
   await eventually('up', () => a.handler.events.length === 1)
-  const exited = once(child, 'exit')
   const killedMs = performance.now()
-  child.kill('SIGKILL')
+  await program.kill()
   await eventually('down', () => a.handler.events.length === 2)
-  await exited
   expect(a.handler.events).toEqual(['up 2', 'down 2'])
   expectAtMostNightly('time to notice', a.handler.eventTimesMs[1]! - killedMs, 1000)
   expect(a.transport.peerStatus(memberId(2)).connected).toBe(false)
@@ -95,14 +88,14 @@ test('a killed process is lost within milliseconds, once (F1)', async () => {
 test('keep-alive detects a process after SIGSTOP, and it returns after SIGCONT', async () => {
   const limits = { keepAliveMs: 50, keepAliveTimeoutMs: 1500 }
   const a = await startMember({ number: 1, limits })
-  const { child, url } = await startChild(2, a)
+  const { program, url } = await startChild(2, a)
   a.transport.setPeers([{ id: memberId(2), name: 'n2', peerUrls: [url] }])
   await eventually('up', () => a.handler.events.length === 1)
-  child.kill('SIGSTOP')
+  program.child.kill('SIGSTOP')
   await eventually('down', () => a.handler.events.length === 2)
   const lost = a.log.warnings.find((line) => line.message === 'peer lost')
   expect(lost?.fields['reason']).toBe('silent')
-  child.kill('SIGCONT')
+  program.child.kill('SIGCONT')
   await eventually('up again', () => a.handler.events.length === 3)
   expect(a.handler.events).toEqual(['up 2', 'down 2', 'up 2'])
 })

@@ -1,7 +1,5 @@
 // Tests the behaviour that the in-memory file system models, on a real disk with real processes.
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { constants } from 'node:fs'
 import {
   mkdir,
@@ -23,6 +21,7 @@ import { systemClock, systemTimers, type Timers } from '../../../../lib/clock.ts
 import { systemPrng } from '../../../../lib/prng.ts'
 import { DiskFileSystem } from '../../../../member/src/store/wal/disk.ts'
 import { SnapshotStore } from '../../../../member/src/store/wal/snapshot-file.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
 import {
   batch,
   collect,
@@ -34,23 +33,17 @@ import {
   snapshotAt,
 } from '../../../support/log-harness.ts'
 import { openFilesIn } from '../../../support/open-files.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 
 const DISK = new URL('../../../../member/src/store/wal/disk.ts', import.meta.url)
 
 let directory: string
-const children: ChildProcess[] = []
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'raftbase-wal-'))
 })
 
 afterEach(async () => {
-  for (const child of children.splice(0)) {
-    if (child.exitCode === null && child.signalCode === null) {
-      child.kill('SIGKILL')
-      await once(child, 'exit')
-    }
-  }
   await rm(directory, { recursive: true, force: true })
 })
 
@@ -63,7 +56,7 @@ const real = () => ({
 })
 
 /** Starts a process that tries to lock the directory, prints the result, and waits to be killed. */
-async function locker(): Promise<{ child: ChildProcess; answer: string; stderr: () => string }> {
+async function locker(): Promise<TestProcess> {
   const script = `
     const { DiskFileSystem } = await import(${JSON.stringify(DISK.href)})
     try {
@@ -73,14 +66,9 @@ async function locker(): Promise<{ child: ChildProcess; answer: string; stderr: 
     } catch (error) {
       console.log(error.code)
     }`
-  const child = spawn(process.execPath, ['--input-type=module', '-e', script])
-  children.push(child)
-  let stderr = ''
-  child.stderr.on('data', (chunk: Buffer) => {
-    stderr += chunk.toString()
-  })
-  const [chunk] = (await once(child.stdout, 'data')) as [Buffer]
-  return { child, answer: chunk.toString().trim(), stderr: () => stderr }
+  const program = killAfterTest(TestProcess.node(['--input-type=module', '-e', script]))
+  await program.prints('\n', 'stdout')
+  return program
 }
 
 type Done = (error: { readonly code: string } | null, count?: number) => void
@@ -417,19 +405,18 @@ describe('the lock of a data directory (F9)', () => {
   test('keeps a second process out, and writes nothing to stderr', async () => {
     const first = await locker()
     const second = await locker()
-    await once(second.child, 'exit')
-    expect([first.answer, second.answer]).toEqual(['locked', 'DATA_DIR_LOCKED'])
-    expect([first.stderr(), second.stderr()]).toEqual(['', ''])
+    await second.ended
+    expect([first.stdout, second.stdout]).toEqual(['locked\n', 'DATA_DIR_LOCKED\n'])
+    expect([first.stderr, second.stderr]).toEqual(['', ''])
     expect(first.child.exitCode).toBeNull()
     const lock = new DiskFileSystem().lock(directory)
     await expect(lock).rejects.toMatchObject({ code: 'DATA_DIR_LOCKED', details: { directory } })
   })
 
   test('ends with a process that is killed with SIGKILL', async () => {
-    const { child, answer } = await locker()
-    expect(answer).toBe('locked')
-    child.kill('SIGKILL')
-    await once(child, 'exit')
+    const holder = await locker()
+    expect(holder.stdout).toBe('locked\n')
+    await holder.kill()
     const lock = await new DiskFileSystem().lock(directory)
     await lock.release()
   })

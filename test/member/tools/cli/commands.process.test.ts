@@ -1,7 +1,6 @@
 // Tests the command line as a user sees it: real processes, exit codes and output. UPDATE_GOLDEN=1
 // rewrites the golden files.
 
-import { spawn } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type RequestListener } from 'node:http'
 import { join } from 'node:path'
@@ -11,6 +10,8 @@ import { commandHelp } from '../../../../member/src/tools/cli/help.ts'
 import { memberHelp } from '../../../../member/src/tools/cli/overview.ts'
 import { VERSION } from '../../../../member/src/version.ts'
 import { freePorts } from '../../../support/free-ports.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { command, LAUNCHER, REPOSITORY, raftbase, run } from './support.ts'
 
 function expectGolden(name: string, text: string): void {
@@ -354,12 +355,7 @@ test('a removed working directory is reported in one line', async () => {
 })
 
 test('a closed standard output causes no crash', async () => {
-  const child = spawn(process.execPath, [LAUNCHER, '--version'], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  })
-  child.stdout.destroy()
-  const stderr: Buffer[] = []
-  child.stderr.on('data', (chunk: Buffer) => stderr.push(chunk))
-  await new Promise((resolve) => child.once('close', resolve))
-  expect(Buffer.concat(stderr).toString()).toBe('')
+  const program = killAfterTest(TestProcess.node([LAUNCHER, '--version']))
+  program.child.stdout!.destroy()
+  expect((await program.result()).stderr).toBe('')
 })

@@ -1,6 +1,5 @@
 // The commands find real instances by the variables that those have, and recover their cluster.
 
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
@@ -11,6 +10,8 @@ import { keepsDisk } from '../../../../member/src/server/discovery/volume.ts'
 import { VERSION } from '../../../../member/src/version.ts'
 import { CHROMIUM, expectText, launch, openPage, screenshot } from '../../server/console/browser.ts'
 import { BUNDLED_MEMBER } from '../../../support/bundled-member.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { BASE_PORT, newSecret, Platform } from '../../server/discovery/platform.ts'
 
 const ALONE = { environment: { RAFTBASE_VOTERS: '1' } }
@@ -19,24 +20,18 @@ const ALONE = { environment: { RAFTBASE_VOTERS: '1' } }
 function start(platform: Platform, line: string, environment: NodeJS.ProcessEnv = {}) {
   const own = { RAFTBASE_VOTERS: '3', RAFTBASE_CREATE: 'never', RAFTBASE_DATA_DIR: 'own' }
   const options = { cwd: platform.folder, env: { ...platform.environment, ...own, ...environment } }
-  const child = spawn(process.execPath, [BUNDLED_MEMBER, ...line.split(' ')], options)
-  const output = { stdout: '', stderr: '' }
-  child.stdout.on('data', (text) => (output.stdout += String(text)))
-  child.stderr.on('data', (text) => (output.stderr += String(text)))
-  onTestFinished(() => void child.kill('SIGKILL'))
-  const ended = once(child, 'close').then(() => ({ code: child.exitCode, ...output }))
-  return { child, output, ended }
+  return killAfterTest(TestProcess.node([BUNDLED_MEMBER, ...line.split(' ')], options))
 }
 
 async function succeed(...given: Parameters<typeof start>): Promise<string> {
-  const { code, stdout, stderr } = await start(...given).ended
+  const { code, stdout, stderr } = await start(...given).result()
   expect(code, `${stderr}${stdout}`).toBe(0)
   expect(stderr).not.toContain('ignored')
   return stdout
 }
 
 async function fail(...given: Parameters<typeof start>): Promise<string> {
-  const { code, stderr } = await start(...given).ended
+  const { code, stderr } = await start(...given).result()
   expect(code).toBeGreaterThan(0)
   expect(stderr).toMatch(/^.+\n$/)
   return stderr
@@ -93,11 +88,11 @@ test('a misplaced restore, data from elsewhere and a guessable secret are each n
   await succeed(platform, 'snapshot restore saved.snap --data-dir data')
   const dataDir = join(platform.folder, 'data')
   const [misplaced] = platform.launch([{ dataDir: join(dataDir, 'n1') }])
-  expect(await misplaced!.exited).toEqual([1, null])
+  expect(await misplaced!.ended).toBe(1)
   expect(misplaced!.stderr).toContain(`${dataDir} has a restored snapshot`)
   const [held] = platform.launch([{ dataDir, host: gone!.host }])
   await platform.until('the warning', () => held!.stderr.includes('does not open'))
-  const { stdout, stderr } = await start(platform, 'status').ended
+  const { stdout, stderr } = await start(platform, 'status').result()
   expect(stdout).toMatch(/data from elsewhere[^]*leader +running[^]*1 of 1.*has no member to spare/)
   for (const text of [stderr, voter!.stderr]) expect(text).toMatch(/easy to guess.*openssl rand/)
 })
@@ -110,13 +105,13 @@ test('commands follow the seat to another instance, and a snapshot starts a new 
   const archiver = start(platform, 'archive run archive')
   await platform.until('the watch', async () => {
     await succeed(platform, 'put note early')
-    return watch.output.stdout.includes('early') && existsSync(join(platform.folder, 'archive'))
+    return watch.stdout.includes('early') && existsSync(join(platform.folder, 'archive'))
   })
   await platform.stop([first!])
   const { revision } = JSON.parse(await succeed(platform, 'put note right -o json'))
   await succeed(platform, 'put note wrong')
   await succeed(platform, `undo --prefix note --to ${revision} --yes`)
-  await platform.until('the watch', () => /right[^]*wrong[^]*right/.test(watch.output.stdout))
+  await platform.until('the watch', () => /right[^]*wrong[^]*right/.test(watch.stdout))
   await succeed(platform, 'backup take taken.snap --id nightly-1')
   await succeed(platform, 'snapshot save saved.snap')
   const direct = `get note --endpoints https://${second!.host}:${BASE_PORT + 3}`
@@ -125,8 +120,8 @@ test('commands follow the seat to another instance, and a snapshot starts a new 
     writeFileSync(join(platform.folder, name), String(pem))
   }
   await succeed(platform, 'member list --cacert ca --cert cert --key key', { RAFTBASE_SECRET: '' })
-  archiver.child.kill('SIGTERM')
-  const stopped = (await archiver.ended).stderr.trim().split('\n').at(-1)!
+  await archiver.stop()
+  const stopped = archiver.stderr.trim().split('\n').at(-1)!
   expect(JSON.parse(stopped).revision).toBeGreaterThan(revision)
   const listed = platform.environment
   await platform.kill(platform.running)
@@ -140,7 +135,7 @@ test('each reason for finding no single cluster has one error [nightly]', async 
   const platform = new Platform()
   platform.launch(1)
   await platform.until('the instance', async () =>
-    (await start(platform, 'status').ended).stdout.includes('waiting for a cluster'),
+    (await start(platform, 'status').result()).stdout.includes('waiting for a cluster'),
   )
   expect(await fail(platform, 'get a')).toContain('have not formed a cluster yet')
   expect(await fail(platform, 'recover --yes')).toContain('nothing to recover from')
@@ -164,8 +159,8 @@ test.skipIf(!CHROMIUM)('the console admits only its own page, and outlasts its v
   const platform = new Platform()
   const first = await platform.start([ALONE])
   await platform.start([ALONE])
-  const { output, child, ended } = start(platform, 'console --port 0')
-  const link = await platform.until('the link', () => output.stdout.trim() || false)
+  const served = start(platform, 'console --port 0')
+  const link = await platform.until('the link', () => served.stdout.trim() || false)
   const key = new URL('../v1/kv/note', link)
   expect((await fetch(key, { method: 'PUT', body: 'hello' })).ok).toBe(true)
   expect(await statusOf(key)).toBe(200)
@@ -180,8 +175,7 @@ test.skipIf(!CHROMIUM)('the console admits only its own page, and outlasts its v
   await screenshot(page, 'discovered-instances')
   await platform.stop(first)
   await expectText(page.locator('.instances'), '1 member and 0 clients')
-  child.kill('SIGINT')
-  expect((await ended).code).toBe(0)
+  expect(await served.stop('SIGINT')).toBe(0)
 })
 
 test('a seat moves to a third zone unnoticed, and status says what the cluster survives', async () => {

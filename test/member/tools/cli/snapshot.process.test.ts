@@ -1,15 +1,15 @@
 // Tests `raftbase snapshot …` as a user sees it: files, exit codes, and members that disconnect,
 // send corrupt data or are down. test/system/faults/restore.test.ts saves and restores whole clusters.
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
 import { fileOf, SOURCE_CLUSTER, stateOf } from '../../../support/snapshot-files.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { LAUNCHER, raftbase } from './support.ts'
 
 const FILE = await fileOf(
@@ -179,19 +179,17 @@ test('save cleans up when it is interrupted, and leaves only a .part file when i
     response.write(FILE.subarray(0, 300))
   })
   const path = join(directory, 'a.snap')
-  const start = async (): Promise<ChildProcess> => {
+  const start = async (): Promise<TestProcess> => {
     const argv = ['snapshot', 'save', path, '--endpoints', endpoint]
-    const child = spawn(process.execPath, [LAUNCHER, ...argv], { stdio: 'ignore' })
-    while ((await readdir(directory)).length === 0) await new Promise((r) => setTimeout(r, 5))
-    return child
+    const save = killAfterTest(TestProcess.node([LAUNCHER, ...argv]))
+    await save.until('a file', async () => (await readdir(directory)).length > 0)
+    return save
   }
   const interrupted = await start()
-  interrupted.kill('SIGINT')
-  expect(await once(interrupted, 'exit')).toEqual([1, null])
+  expect(await interrupted.stop('SIGINT')).toBe(1)
   expect(await readdir(directory)).toEqual([])
   const killed = await start()
-  killed.kill('SIGKILL')
-  await once(killed, 'exit')
+  await killed.kill()
   expect(await readdir(directory)).toEqual([expect.stringMatching(/^a\.snap\.[0-9a-f]{16}\.part$/)])
 })
 

@@ -1,9 +1,8 @@
 // Tests a command whose output is read slowly, is read only in part, or cannot be written.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 
 const PRINTED = 1_000_000
 const PROGRAM = `
@@ -13,29 +12,24 @@ const PROGRAM = `
 
 function printInto(redirection: string) {
   const command = `"$0" --input-type=module -e "$1" ${redirection}`
-  return spawn('/bin/bash', ['-o', 'pipefail', '-c', command, process.execPath, PROGRAM])
+  const args = ['-o', 'pipefail', '-c', command, process.execPath, PROGRAM]
+  return killAfterTest(new TestProcess('/bin/bash', args)).result()
 }
 
 test('all output arrives, however late it is read', async () => {
-  const child = printInto('| { sleep 0.5; wc -c; }')
-  expect((await text(child.stdout)).trim()).toBe(String(PRINTED))
+  const { stdout } = await printInto('| { sleep 0.5; wc -c; }')
+  expect(stdout.trim()).toBe(String(PRINTED))
 })
 
 test.skipIf(process.platform !== 'linux')(
   'a full disk fails the command with a one-line message',
   async () => {
-    const child = printInto('>/dev/full')
-    const exited = once(child, 'exit')
-    expect(await text(child.stderr)).toMatch(
-      /^raftbase: the output could not be written: ENOSPC.*\n$/,
-    )
-    expect((await exited)[0]).toBe(1)
+    const { code, stderr } = await printInto('>/dev/full')
+    expect(stderr).toMatch(/^raftbase: the output could not be written: ENOSPC.*\n$/)
+    expect(code).toBe(1)
   },
 )
 
 test('a reader that closes the pipe early causes no failure', async () => {
-  const child = printInto('| head -c 10')
-  const exited = once(child, 'exit')
-  expect([await text(child.stdout), await text(child.stderr)]).toEqual(['xxxxxxxxxx', ''])
-  expect((await exited)[0]).toBe(0)
+  expect(await printInto('| head -c 10')).toEqual({ code: 0, stdout: 'xxxxxxxxxx', stderr: '' })
 })

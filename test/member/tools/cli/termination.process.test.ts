@@ -1,7 +1,7 @@
 // Tests the termination message that a process writes when it refuses to start, and how the process
 // exits.
 
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
@@ -10,7 +10,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { DEADLINE_MS } from '../../../support/eventually.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
 import { freePorts } from '../../../support/process-cluster.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 
 const MAIN = fileURLToPath(new URL('../../../../member/raftbase.js', import.meta.url))
 
@@ -69,17 +71,10 @@ test('a hung fsync is reported, and does not keep the process from ending (F26, 
   const [client, peer, api] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`)
   const flags = [...timing, `-termination-log=${file}`, `-data-dir=${directory}/d`]
   const at = [`-client-url=http://${client}`, `-peer-url=http://${peer}`, `-api-addr=${api}`]
-  const child = spawn(process.execPath, [MAIN, ...flags, ...at], {
-    env: { ...process.env, RAFTBASE_FAILPOINTS: 'walBeforeWrite=sleep(60000)' },
-    stdio: ['ignore', 'ignore', 'pipe'],
-  })
-  let stderr = ''
-  child.stderr.on('data', (chunk: Buffer) => {
-    stderr += chunk.toString()
-  })
-  const [code, signal] = (await once(child, 'exit')) as [number | null, string | null]
-  expect([code, signal]).toEqual([null, 'SIGKILL'])
-  expect(stderr).toContain('an fsync did not return')
+  const env = { ...process.env, RAFTBASE_FAILPOINTS: 'walBeforeWrite=sleep(60000)' }
+  const member = killAfterTest(TestProcess.node([MAIN, ...flags, ...at], { env }))
+  expect(await member.ended).toBe('SIGKILL')
+  expect(member.stderr).toContain('an fsync did not return')
   const message = JSON.parse(readFileSync(file, 'utf8')) as { code: string }
   expect(message.code).toBe('DISK_FAILED')
 })

@@ -29,10 +29,6 @@ export class Process extends TestProcess {
   get lines(): readonly LogLine[] {
     return parseLines(this.stderr)
   }
-
-  async prints(text: string): Promise<void> {
-    await this.until(`"${text}" in the log`, () => this.output.includes(text))
-  }
 }
 
 /** A working directory for one test. Its processes end with the test. */

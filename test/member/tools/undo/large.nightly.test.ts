@@ -1,13 +1,12 @@
 // Undoes the deletion of 100,000 keys on three members: against the clock, and under faults.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { text } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
 import { below } from '../../../system/etcd-api/support/operations.ts'
 import { BUNDLED_MEMBER } from '../../../support/bundled-member.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
 import { expectAtMostNightly } from '../../../support/nightly.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { raftbase } from '../cli/support.ts'
 import { runOffered, startSite } from './support.ts'
 
@@ -24,13 +23,9 @@ async function loseKeys() {
   /** Resolves once the command has written something. */
   const begin = async (...flags: string[]) => {
     const before = await count()
-    const child = spawn(process.execPath, [BUNDLED_MEMBER, ...argv, ...flags])
-    onTestFinished(() => void child.kill('SIGKILL'))
-    const ended = Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]).then(
-      ([stdout, stderr]) => ({ code: child.exitCode, stdout, stderr }),
-    )
+    const undo = killAfterTest(TestProcess.node([BUNDLED_MEMBER, ...argv, ...flags]))
     await eventually('a write', async () => (await count()) > before || undefined, { everyMs: 5 })
-    return { child, ended }
+    return { child: undo.child, ended: undo.result() }
   }
   return { cluster: site.cluster, argv, count, begin }
 }

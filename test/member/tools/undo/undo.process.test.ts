@@ -1,7 +1,6 @@
 // Tests `raftbase undo` against a real member whose limits are far below the defaults.
 
 import { Buffer } from 'node:buffer'
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
@@ -15,6 +14,8 @@ import { below, revisionOf } from '../../../system/etcd-api/support/operations.t
 import { BUNDLED_MEMBER } from '../../../support/bundled-member.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { freePorts } from '../../../support/free-ports.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { UserAdmin } from '../../../support/user-admin.ts'
 import { command, fakeMember, run } from '../cli/support.ts'
 import { runOffered, type Site, startSite } from './support.ts'
@@ -202,8 +203,7 @@ test.skipIf(ETCD === undefined)("an undo warns that etcd's proxy hides deadlines
   const to = await site.lose('proxied/', 1)
   const address = `127.0.0.1:${(await freePorts(1))[0]}`
   const flags = [`--endpoints=${site.url}`, `--listen-addr=${address}`]
-  const proxy = spawn(ETCD!, ['grpc-proxy', 'start', ...flags], { stdio: 'ignore' })
-  onTestFinished(() => void proxy.kill('SIGKILL'))
+  killAfterTest(new TestProcess(ETCD!, ['grpc-proxy', 'start', ...flags]))
   const plan = (url: string) => site.command('proxied/', to, '--dry-run', `--client-urls=${url}`)
   await expect
     .poll(() => plan(`http://${address}`))
@@ -361,9 +361,7 @@ test('compacted history is read from the archive, also to resume', async () => {
   const location = join(site.cluster.directory, 'archive')
   const archive = ['--archive', location]
   const to = await put('h/0', 'old')
-  const argv = [BUNDLED_MEMBER, 'archive', location, '--endpoints', site.api]
-  const archiver = spawn(process.execPath, argv, { stdio: 'ignore' })
-  onTestFinished(() => void archiver.kill('SIGKILL'))
+  killAfterTest(TestProcess.node([BUNDLED_MEMBER, 'archive', location, '--endpoints', site.api]))
   const archived = (revision: number) =>
     expect
       .poll(() => site.command('h/', revision, ...archive, '--timeline', site.lineage, '--dry-run'))

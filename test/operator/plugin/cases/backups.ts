@@ -29,7 +29,9 @@ export function backupCases(scene: Scene): void {
     await scene.create('scheduled', 'raftbackupschedules', 'nightly', { spec })
     const running = scene.plugin.start('backup -n scheduled')
     context.onTestFinished(() => running.kill())
-    const [, name] = await running.prints(/^raftbackup.raftbase.io\/(demo-\d{8}-\d{6}) created/)
+    const [, name] = await running.printsMatch(
+      /^raftbackup.raftbase.io\/(demo-\d{8}-\d{6}) created/,
+    )
     const path = `${pathOf('scheduled', 'raftbackups')}/${name}`
     expect(await scene.must('PATCH', `${path}/status`, { status: GOOD })).toMatchObject({
       spec: { location: LOCATION, verify: true },
@@ -46,7 +48,7 @@ export function backupCases(scene: Scene): void {
       'backup -n bucket --name b --to s3://vault/a/b/ --s3-secret keys --verify=false',
     )
     context.onTestFinished(() => running.kill())
-    await running.prints(/created/)
+    await running.printsMatch(/created/)
     const status = { phase: 'Failed', verdict: 'StorageFull', message: 'the bucket is full' }
     expect(
       await scene.must('PATCH', `${pathOf('bucket', 'raftbackups')}/b/status`, { status }),
@@ -135,7 +137,7 @@ export function backupCases(scene: Scene): void {
     expect((await scene.server.request('GET', path)).status).toBe(404)
     const running = scene.plugin.start('restore copy -n restored --from pvc://backups/a/b.snap')
     context.onTestFinished(() => running.kill())
-    await running.prints(/created/)
+    await running.printsMatch(/created/)
     const restore = {
       phase: 'Failed',
       message: 'the file is damaged',

@@ -20,7 +20,7 @@ interface Asked {
 async function open(scene: Scene, args: string, context: TestContext) {
   const running = scene.plugin.start(`console ${args}`)
   context.onTestFinished(() => running.kill())
-  const [, port, prefix] = await running.prints(
+  const [, port, prefix] = await running.printsMatch(
     /^http:\/\/127\.0\.0\.1:(\d+)(\/[\w-]{32})\/console\/\n/,
   )
   const ask = (path: string, { method, headers, body }: Asked = {}) =>

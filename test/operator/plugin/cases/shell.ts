@@ -91,7 +91,7 @@ export function shellCases(scene: Scene): void {
       `watch w/ ${revision - 1}`,
     ])
     context.onTestFinished(() => running.kill())
-    await running.prints(/"delete".*\n/)
+    await running.printsMatch(/"delete".*\n/)
     expect(running.stdout).toMatch(
       /^{"type":"put","key":"w\/a","value":"1".*}\n{"type":"delete","key":"w\/a".*}\n$/,
     )
@@ -101,13 +101,13 @@ export function shellCases(scene: Scene): void {
     context.skip(process.platform !== 'linux' || !hasPrograms('the shell at a terminal', 'script'))
     const running = scene.plugin.startInTerminal('shell -n plain')
     context.onTestFinished(() => running.kill())
-    await running.prints(/Connected to demo-\d.*demo> /s)
+    await running.printsMatch(/Connected to demo-\d.*demo> /s)
     running.type('gte x\r')
-    await running.prints(/did you mean get\?/)
+    await running.printsMatch(/did you mean get\?/)
     running.type('put tty/a "\\x1b[31m"\rget tty/a\rwatch tty/ 1\r')
-    await running.prints(/\d+ put tty\/a "\\x1b\[31m"/)
+    await running.printsMatch(/\d+ put tty\/a "\\x1b\[31m"/)
     running.type('\x03members\r')
-    await running.prints(/demo-\d +leader/)
+    await running.printsMatch(/demo-\d +leader/)
     running.type('\\q\r')
     expect(await running.ended).toBe(0)
     expect(running.stdout).not.toContain('\x1b[31m')

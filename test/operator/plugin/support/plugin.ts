@@ -72,13 +72,9 @@ export class Running extends TestProcess {
     this.child.stdin!.write(text)
   }
 
-  prints(pattern: RegExp): Promise<RegExpExecArray> {
+  printsMatch(pattern: RegExp): Promise<RegExpExecArray> {
     const probe = () => pattern.exec(this.stdout) ?? undefined
     return this.until(`it prints ${pattern}`, probe, TIMEOUT_MS / 2)
-  }
-
-  async kill(): Promise<void> {
-    await this.stop('SIGKILL')
   }
 }
 

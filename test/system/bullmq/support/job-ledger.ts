@@ -1,7 +1,6 @@
 // Adds jobs of several kinds during a fault, and afterwards compares three accounts of them: what
 // `add` acknowledged, what the workers reported, and what the queue holds.
 
-import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FlowProducer, Queue, QueueEvents } from 'bullmq'
@@ -9,14 +8,10 @@ import { createBackend } from '../../../../member/src/sdk/adapters/bullmq/bullmq
 import { connect, RaftbaseError } from '../../../../member/src/sdk/index.ts'
 import { eventually } from '../../../support/eventually.ts'
 import type { ProcessCluster } from '../../../support/process-cluster.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { endpointsOf } from './members.ts'
 
 export const WORKER_PROGRAM = join(import.meta.dirname, 'worker-program.ts')
-
-export interface WorkerProcess {
-  readonly child: ChildProcess
-  output: string
-}
 
 function repeated(values: readonly unknown[]): unknown[] {
   const seen = new Set()
@@ -25,7 +20,7 @@ function repeated(values: readonly unknown[]): unknown[] {
 
 export class JobLedger {
   readonly queue
-  readonly workers: WorkerProcess[] = []
+  readonly workers: TestProcess[] = []
   /** The codes of the additions that failed, by their tag. */
   readonly failures = new Map<string, string>()
   readonly #cluster: ProcessCluster
@@ -48,14 +43,9 @@ export class JobLedger {
     this.#events.on('completed', ({ jobId }) => this.#announced.push(jobId))
   }
 
-  startWorker(): WorkerProcess {
-    const child = fork(WORKER_PROGRAM, {
-      env: { ...process.env, ENDPOINTS: endpointsOf(this.#cluster).join() },
-      execArgv: [],
-      stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
-    })
-    const worker = { child, output: '' }
-    child.stdout!.on('data', (chunk: Buffer) => (worker.output += chunk.toString()))
+  startWorker(): TestProcess {
+    const env = { ...process.env, ENDPOINTS: endpointsOf(this.#cluster).join() }
+    const worker = TestProcess.fork([WORKER_PROGRAM], { env })
     this.workers.push(worker)
     return worker
   }

@@ -2,8 +2,6 @@
 // get the same flags. An initial member has a cluster token, but a joining member has none, because
 // no command prints it.
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,6 +10,7 @@ import { BUNDLED_MEMBER } from '../../../support/bundled-member.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { freePorts } from '../../../support/process-cluster.ts'
 import { QUICK_GO } from '../../../support/quick-go.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { memberList, memberStatus } from './administration-client.ts'
 import { EtcdClient, Refused } from './etcd-client.ts'
 import { ETCD } from './etcd-cluster.ts'
@@ -36,11 +35,8 @@ export class Machine {
   readonly clientUrl: string
   readonly peerUrl: string
   readonly apiAddress: string
-  child: ChildProcess | undefined
-  /** The output of the latest process. */
-  output = ''
-  /** Resolves with the exit code of the latest process. */
-  ended: Promise<number | null> = Promise.resolve(null)
+  /** The latest process. */
+  process: TestProcess | undefined
 
   constructor(name: string, directory: string, [client, peer, api]: readonly number[]) {
     this.name = name
@@ -88,9 +84,16 @@ export class Machine {
     return wire.decodeMemberRemoveResponse(await this.#change('MemberRemove', request))
   }
 
+  get output(): string {
+    return this.process?.stderr ?? ''
+  }
+
+  get ended(): TestProcess['ended'] {
+    return this.process!.ended
+  }
+
   async kill(): Promise<void> {
-    this.child?.kill('SIGKILL')
-    await this.ended
+    await this.process?.kill()
   }
 
   #change(method: string, request: Uint8Array): Promise<Uint8Array> {
@@ -197,11 +200,7 @@ export class ChangingCluster {
     ]
     const { PATH, TMPDIR } = process.env
     const env = { PATH, TMPDIR, ...QUICK_GO, ...environment }
-    const child = spawn(program!, args as string[], { env, stdio: ['ignore', 'ignore', 'pipe'] })
-    machine.child = child
-    machine.output = ''
-    child.stderr.on('data', (chunk: Buffer) => (machine.output += chunk.toString()))
-    machine.ended = once(child, 'close').then(([code]) => code as number | null)
+    machine.process = new TestProcess(program!, args as string[], { env })
   }
 }
 

@@ -1,6 +1,6 @@
 // Runs real etcd processes on loopback, with the same interface as process-cluster.ts.
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,6 +9,7 @@ import { DEADLINE_MS, eventually } from '../../../support/eventually.ts'
 import { PlainHttp } from '../../../support/plain-http.ts'
 import { freePorts } from '../../../support/process-cluster.ts'
 import { QUICK_GO } from '../../../support/quick-go.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { findProgram } from '../../../support/tools.ts'
 
 /** The path of etcd, if it is installed. */
@@ -81,7 +82,10 @@ export class EtcdCluster {
       '--log-level=error',
     ]
     const env = { ...process.env, ...QUICK_GO }
-    const child = spawn(ETCD!, [...flags, ...this.#extraFlags], { env, stdio: 'ignore' })
+    const { child } = new TestProcess(ETCD!, [...flags, ...this.#extraFlags], {
+      env,
+      stdio: 'ignore',
+    })
     child.on('exit', () => {
       if (member.child === child) member.child = undefined
     })

@@ -1,8 +1,6 @@
 // Runs one TLS server that requires client certificates. It is raftbase, or etcd in the nightly
 // run. Its certificate can be rotated while it runs.
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { rename, rm, writeFile, mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +8,7 @@ import type { CertificatePair } from '../../../../lib/pki/certificate.ts'
 import { testCa, leaf, revocationList } from '../../../support/certificates.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { freePorts, ProcessCluster } from '../../../support/process-cluster.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { ask } from './http-client.ts'
 
 const ca = testCa()
@@ -49,28 +48,22 @@ export async function secureEtcd(program: string): Promise<SecureServer> {
   const [clientPort, peerPort] = await freePorts(2)
   const [url, peerUrl] = [`https://127.0.0.1:${clientPort}`, `http://127.0.0.1:${peerPort}`]
   const certificate = await writeCertificates(directory)
-  const child: ChildProcess = spawn(
-    program,
-    [
-      `--data-dir=${join(directory, 'data')}`,
-      `--listen-client-urls=${url}`,
-      `--advertise-client-urls=${url}`,
-      `--listen-peer-urls=${peerUrl}`,
-      `--initial-advertise-peer-urls=${peerUrl}`,
-      `--initial-cluster=default=${peerUrl}`,
-      '--log-level=fatal',
-      ...certificate.flags,
-    ],
-    { stdio: 'ignore' },
-  )
+  const etcd = new TestProcess(program, [
+    `--data-dir=${join(directory, 'data')}`,
+    `--listen-client-urls=${url}`,
+    `--advertise-client-urls=${url}`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    `--initial-cluster=default=${peerUrl}`,
+    '--log-level=fatal',
+    ...certificate.flags,
+  ])
   await healthy(url)
   return {
     url,
     ...certificate,
     async stop() {
-      const exited = once(child, 'exit')
-      child.kill('SIGKILL')
-      await exited
+      await etcd.kill()
       await rm(directory, { recursive: true, force: true })
     },
   }

@@ -1,29 +1,24 @@
 // Collects a member's responses to sequential requests, which a separate process sends and times
 // (support/asker.ts).
 
-import { type ChildProcess, fork } from 'node:child_process'
-import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import type { TimedResponse, Order } from '../../../support/asker.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../../support/asker.ts', import.meta.url))
 
 export class ResponseTimer {
   readonly answers: TimedResponse[] = []
-  readonly #child: ChildProcess
+  readonly #process: TestProcess
 
   constructor(order: Order) {
-    const execArgv = ['--single-threaded']
-    this.#child = fork(PROGRAM, [JSON.stringify(order)], { execArgv })
-    this.#child.on('message', (answer) => this.answers.push(answer as TimedResponse))
+    this.#process = TestProcess.fork(['--single-threaded', PROGRAM, JSON.stringify(order)])
+    this.#process.child.on('message', (answer) => this.answers.push(answer as TimedResponse))
   }
 
   /** Resolves once the process has exited. The collected responses remain available. */
   async stop(): Promise<void> {
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return
-    const exited = once(this.#child, 'exit')
-    this.#child.kill('SIGKILL')
-    await exited
+    await this.#process.kill()
   }
 }
 

@@ -1,14 +1,15 @@
 // Starts processes of partition-program.ts, and keeps what their work has reported.
 
-import { type ChildProcess, fork } from 'node:child_process'
-import { once } from 'node:events'
+import type { ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
+import { TestProcess } from '../../../support/test-process.ts'
 import type { PartitionProgram, WorkEvent } from './partition-program.ts'
 
 export class PartitionPrograms {
   readonly #settings: Omit<PartitionProgram, 'clients'>
   /** The partitions that each live process works on. */
   readonly #running = new Map<ChildProcess, Set<number>>()
+  readonly #started: TestProcess[] = []
   readonly events: WorkEvent[] = []
 
   constructor(settings: Omit<PartitionProgram, 'clients'>) {
@@ -17,9 +18,9 @@ export class PartitionPrograms {
 
   start(clients = 1): ChildProcess {
     const argument = JSON.stringify({ ...this.#settings, clients })
-    const child = fork(join(import.meta.dirname, 'partition-program.ts'), [argument], {
-      execArgv: [],
-    })
+    const program = TestProcess.fork([join(import.meta.dirname, 'partition-program.ts'), argument])
+    this.#started.push(program)
+    const { child } = program
     const running = new Set<number>()
     this.#running.set(child, running)
     child.on('message', (events: readonly WorkEvent[]) => {
@@ -41,8 +42,6 @@ export class PartitionPrograms {
   }
 
   async killAll(): Promise<void> {
-    const children = [...this.#running.keys()]
-    for (const child of children) child.kill('SIGKILL')
-    await Promise.all(children.map((child) => once(child, 'exit')))
+    await Promise.all(this.#started.map((program) => program.kill()))
   }
 }

@@ -2,6 +2,7 @@
 // released log segments, and recovery after a kill. Two members are embedded and one is a process.
 
 import assert from 'node:assert/strict'
+// oxlint-disable-next-line no-restricted-imports -- This file runs outside the repository.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'

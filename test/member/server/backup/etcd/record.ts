@@ -2,14 +2,13 @@
 // snapshot. etcd, etcdctl and etcdutl 3.7 must be on the PATH. A NAME may end in "-empty" or
 // "-bumped".
 
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { eventually } from '../../../../support/eventually.ts'
 import { freePorts } from '../../../../support/free-ports.ts'
+import { TestProcess } from '../../../../support/test-process.ts'
 import { gateway, PASSWORDS, servedBy, TESTDATA } from './fixtures.ts'
 
 const [name, program] = process.argv.slice(2) as [string, string]
@@ -33,19 +32,15 @@ async function withEtcd<T>(
     `--advertise-client-urls=${url}`,
     `--listen-peer-urls=${peerUrl}`,
   ]
-  const child = spawn(command, [`--data-dir=${directory}`, '--bcrypt-cost=4', ...urls], {
-    cwd,
-    stdio: 'ignore',
-  })
-  const ended = once(child, 'exit')
+  const flags = [`--data-dir=${directory}`, '--bcrypt-cost=4', ...urls]
+  const etcd = new TestProcess(command, flags, { cwd, stdio: 'ignore' })
   try {
-    await eventually('etcd to serve', () =>
+    await etcd.until('etcd to serve', () =>
       gateway(url)('maintenance/status').catch(() => undefined),
     )
     return await use()
   } finally {
-    child.kill('SIGKILL')
-    await ended
+    await etcd.kill()
   }
 }
 
