@@ -145,6 +145,9 @@ export function driftCases(started: () => ApiServer): void {
     await world.startPods()
     world.members.leader = 0
     await world.reconcile(4)
+    // Unlike the phase, this condition shows the cause of a failure.
+    const ready = conditionOf((await world.status()).conditions, 'Ready')
+    expect(ready?.message).toContain('every member serves')
     return world
   }
 

@@ -91,6 +91,9 @@ export class AdmissionPolicies {
         (error: Error) => response.destroy(error),
       )
     })
+    // Node.js closes idle connections after five seconds. If the API server reuses one at that moment,
+    // it refuses the write, and the operator reports Degraded until its backoff ends.
+    webhook.keepAliveTimeout = 0
     this.#webhooks.push(webhook)
     await once(webhook.listen(0, '127.0.0.1'), 'listening')
     const origin = `https://127.0.0.1:${(webhook.address() as AddressInfo).port}`
