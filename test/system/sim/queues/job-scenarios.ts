@@ -181,6 +181,27 @@ export const JOB_SCENARIOS = {
     checkEqual('current reads', await backend.getCounts(['wait']), [0])
   }),
 
+  'a large batch loses only one race against a busy program': scripted(async (world) => {
+    const { add } = producer(world)
+    let attemptCount = 0
+    const { store } = world.start(RULES, {
+      async network(send, [key]) {
+        if (key!.startsWith(LAYOUT.entries)) await world.sleep(300).then(() => attemptCount++)
+        return send()
+      },
+    })
+    const job = { id: '', name: 'job', data: '1'.repeat(300), timestamp: 0 }
+    const args = { jobs: upTo(1500).map(() => ({ job })) }
+    const ended: unknown[] = []
+    world.background(
+      store
+        .execute({ name: 'addJobs', queue: 'flow', args })
+        .then((outcome) => ended.push(outcome)),
+    )
+    while (ended.length === 0) await add().then(() => world.sleep(200))
+    check('turns', attemptCount <= 2, attemptCount)
+  }),
+
   'the results of removed jobs leave the events': scripted(async (world) => {
     const { addMany, store, backend } = producer(world)
     const working = worker(world, { store, result: 'x'.repeat(100_000) })

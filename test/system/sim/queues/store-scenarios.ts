@@ -152,6 +152,26 @@ export const STORE_SCENARIOS = {
     while (tickets.length === 0) check('turns', (await busy.take()) < 120)
   }),
 
+  'the busiest program becomes the writer, and may then stop': scripted(async (world) => {
+    let requestCount = 0
+    const light = program(world, { network: (send) => world.sleep(5).then(send) })
+    // This program is too slow to win a race for the head.
+    const busy = program(world, {
+      network(send, [key]) {
+        if (key!.startsWith(LAYOUT.inboxes)) requestCount++
+        return world.sleep(15).then(send)
+      },
+    })
+    const tickets: number[] = []
+    const takeMany = async ({ take }: typeof busy, rounds: number, count: number) => {
+      for (let i = 0; i < rounds; i++)
+        tickets.push(...(await Promise.all(upTo(count).map(() => take()))))
+    }
+    await Promise.all([takeMany(light, 250, 1), takeMany(busy, 40, 20)])
+    check('few round trips', requestCount > 0 && requestCount < 20, requestCount)
+    checkEqual('at most once', new Set(tickets), new Set(upTo(1050)))
+  }),
+
   'a program waits for a renewed turn, even if it missed the end of its own': scripted(
     async (world) => {
       const turns = new Turns(program(world).store.host, 'self')
@@ -243,6 +263,23 @@ export const STORE_SCENARIOS = {
     await world.sleep(100)
     checkEqual('nobody is held up', await Promise.race([slow, take().then(counter)]), 2)
     checkEqual('current reads', await slow, ['', ''])
+  }),
+
+  'a query that outgrows the cache loads its rows once': scripted(async (world) => {
+    const [writer, { kv, values }] = [program(world), program(world)]
+    let loadCount = 0
+    const value = JSON.stringify('x'.repeat(17 * MIB))
+    await writer.take().then(writer.checkpoint)
+    kv.list = async function* (options) {
+      if (options?.prefix !== `${LAYOUT.rows}counter/`) return yield* world.kv.list(options)
+      loadCount++
+      const entries = await Array.fromAsync(world.kv.list(options))
+      yield* entries.map((entry) => ({ key: entry.key, value }) as typeof entry)
+      // The head moves after each run of the query.
+      kv.get = (key) => writer.take().then(() => world.kv.get(key))
+    }
+    await values('counter')
+    checkEqual('cheap pages', loadCount, 1)
   }),
 
   'a blocked event loop does not fail a call while its receipt lasts': scripted(async (world) => {

@@ -9,7 +9,7 @@ import { limitedMsOf } from './rules/fetching.ts'
 import { pointsOf, totalsOf } from './rules/metrics.ts'
 import type { Child, Job, Queue } from './rules/queue.ts'
 import type { ChildKind } from './rules/records.ts'
-import { type Scheduler, schedulerOf, schedulersOf } from './rules/schedulers.ts'
+import { pageOf, type Scheduler, schedulerOf, schedulersOf } from './rules/schedulers.ts'
 
 const CURSORS = {
   processed: 'nextProcessedCursor',
@@ -120,7 +120,11 @@ export function queueReadMethods(client: QueueClient) {
     getJobSchedulerData: async (id) => Object.fromEntries(fieldsOf(await scheduler(id))),
     async getJobSchedulersRange(start, end, isAscending) {
       const all = await client.read(schedulersOf)
-      const page = (isAscending ? all : all.toReversed()).slice(...boundsOf(start, end, all.length))
+      await client.connection.store.host.endOfTurn()
+      const [low, high] = boundsOf(start, end, all.length)
+      const page = isAscending
+        ? pageOf(all, low, high)
+        : pageOf(all, all.length - high, all.length - low).toReversed()
       return page.flatMap(({ id, nextMs }) => [id, String(nextMs)])
     },
     getJobSchedulersCount: async () => (await client.read(schedulersOf)).length,

@@ -39,10 +39,21 @@ export function schedulerOf(queue: Queue, id: string | undefined): Scheduler | u
   return queue.draft.get(queue.table('scheduler'), textKey(id)) as Scheduler | undefined
 }
 
-/** Returns all schedulers in the order of their next jobs. */
+/** Returns all schedulers, in no order. */
 export function schedulersOf(queue: Queue): Scheduler[] {
-  const rows = queue.draft.scan<Scheduler>(queue.table('scheduler'), { limit: Infinity })
-  return rows.map(([, scheduler]) => scheduler).toSorted((a, b) => a.nextMs - b.nextMs)
+  return queue.draft.values(queue.table('scheduler')) as Scheduler[]
+}
+
+/** Returns the schedulers [low, high) in the order of their next jobs. Only numbers sort quickly. */
+export function pageOf(all: readonly Scheduler[], low: number, high: number): Scheduler[] {
+  const times = new Float64Array(all.map(({ nextMs }) => nextMs))
+  const sorted = times.toSorted()
+  const [firstMs = 0, lastMs = 0] = [sorted[low], sorted[high - 1]]
+  const earlierCount = sorted.indexOf(firstMs)
+  return all
+    .filter((_, i) => times[i]! >= firstMs && times[i]! <= lastMs)
+    .toSorted((a, b) => a.nextMs - b.nextMs || (a.id < b.id ? -1 : 1))
+    .slice(low - earlierCount, high - earlierCount)
 }
 
 /** Returns true if removing the job would stop its scheduler. */

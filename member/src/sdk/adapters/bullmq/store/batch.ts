@@ -36,6 +36,8 @@ export interface Rules {
 export interface Request {
   readonly writer: string
   readonly version: number
+  /** Programs of release 0.5.0 watch no inbox. */
+  readonly hasInbox?: true
   /** The wall time at which the request was made. */
   readonly sentMs: number
   /** These begin with the writer's oldest command that has no outcome. */

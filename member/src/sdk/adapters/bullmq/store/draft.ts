@@ -56,6 +56,14 @@ export class Draft {
     return rows as Row<T>[]
   }
 
+  /** Returns all values of a table, in no order. */
+  values(name: string): unknown[] {
+    const table = this.#tableOf(name)
+    this.lastLoad = Math.max(this.lastLoad, table.lastLoad)
+    if (!table.isComplete) this.misses.set(`${name}\nall`, { table, limit: Infinity })
+    return table.values()
+  }
+
   set(name: string, key: string, value: unknown): void {
     this.#write(name, key, value, false)
   }

@@ -28,6 +28,7 @@ export const VALUE_BYTES_MAX = 1400 * 1024
 const ENTRY_BYTES_MAX = 16 * 1024 * 1024
 export const COMPRESS_FROM_BYTES = 4096
 const COMPRESSED = 0
+const NEWLINE = 0x0a
 /** A row's key counts about this much against the quota, beyond the row's bytes in the journal. */
 export const KEY_BYTES = 288
 
@@ -36,6 +37,7 @@ export interface Head {
   readonly position: number
   /** Tells this entry from other attempts at its position, also after a restore. */
   readonly id: string
+  /** The program that takes requests: the one that wrote the entry, or its successor. */
   readonly writer: string
   /** Programs of release 0.5.0 watch no inbox. */
   readonly hasInbox?: true | undefined
@@ -45,10 +47,10 @@ export interface JournalEntry extends Head {
   readonly previousId: string
 }
 
-/** An entry's writes to one section. They are text until they are first read. */
+/** An entry's writes to one section. They are JSON until they are first read. */
 export interface Line {
   readonly section: string
-  readonly writes: readonly Write[] | string
+  readonly writes: readonly Write[] | Buffer
   readonly length: number
 }
 
@@ -84,13 +86,18 @@ export function layoutOf(name: string) {
 
 /** A section is a table, or one row of the two tables from which every program needs a few rows. */
 export function sectionOf(table: string, key: string | undefined): string {
-  if (table !== RECEIPTS && table !== QUEUES) return table
+  if (!hasSingleRows(table)) return table
   invariant(key !== undefined, 'a table of single rows is scanned', { table })
   return `${table}/${key}`
 }
 
+export function hasSingleRows(table: string): boolean {
+  return table === RECEIPTS || table === QUEUES
+}
+
 export function tableOf(section: string): string {
-  return [RECEIPTS, QUEUES].find((table) => section.startsWith(`${table}/`)) ?? section
+  const first = section.split('/', 1)[0]!
+  return hasSingleRows(first) ? first : section
 }
 
 const WRITES_START = ',"writes":[\n'
@@ -139,28 +146,26 @@ export function decodeEntry(value: Uint8Array): Encoded {
     value[0] === COMPRESSED
       ? inflateRawSync(value.subarray(1), { maxOutputLength: ENTRY_BYTES_MAX })
       : Buffer.from(value)
-  const [text, bytes] = [json.toString(), json.length]
-  const start = text.indexOf('\n') + 1
+  const bytes = json.length
+  let start = json.indexOf(NEWLINE) + 1
   if (start === 0) {
     // Release 0.5.0 writes one line.
-    const { writes, ...entry } = decodeHead(text) as JournalEntry & { writes: Write[] }
+    const { writes, ...entry } = decodeHead(json.toString()) as JournalEntry & { writes: Write[] }
     const lines = Array.from(bySection(writes), ([section, group]) => {
       return { section, writes: group, length: Math.ceil((bytes * group.length) / writes.length) }
     })
     return { entry, lines, writeCount: writes.length, value, bytes }
   }
-  const entry = decodeHead(text.slice(0, start) + WRITES_END) as JournalEntry & {
+  const entry = decodeHead(json.toString('utf8', 0, start) + WRITES_END) as JournalEntry & {
     writeCount: number
     sections: string[]
   }
-  const lines = text
-    .slice(start, -WRITES_END.length)
-    .split('\n')
-    .map((line, i) => ({
-      section: entry.sections[i]!,
-      writes: line.endsWith(',') ? line.slice(0, -1) : line,
-      length: line.length,
-    }))
+  const lines = entry.sections.map((section) => {
+    const next = json.indexOf(NEWLINE, start) + 1
+    const writes = json.subarray(start, next > 0 ? next - LINE_END.length : -WRITES_END.length)
+    start = next
+    return { section, writes, length: writes.length }
+  })
   return { entry, lines, writeCount: entry.writeCount, value, bytes }
 }
 

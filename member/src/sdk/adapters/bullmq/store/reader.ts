@@ -7,7 +7,7 @@ import type { Host } from './host.ts'
 import type { Journal } from './journal.ts'
 import type { Head } from './layout.ts'
 
-/** A query that outgrows the cache loads in every run, and then accepts rows of different ages. */
+/** A query that loads in this many runs, or outgrows the cache, accepts rows of different ages. */
 const RUNS_MAX = 3
 const RUNNING_MAX = 200
 const FAILED_RUN_MS = 50
@@ -54,12 +54,13 @@ export class Reader {
     const runCount = (query.unconfirmed?.runCount ?? 0) + 1
     query.isRunning = true
     try {
-      const { result, lastLoad } = await journal.view.evaluate((draft) => ({
+      const { result, lastLoad, outgrewCache } = await journal.view.evaluate((draft) => ({
         head: journal.head,
         value: query.read(draft),
         runCount,
       }))
-      if (lastLoad > syncedLoadCount && runCount < RUNS_MAX) query.unconfirmed = result
+      if (lastLoad > syncedLoadCount && runCount < RUNS_MAX && !outgrewCache)
+        query.unconfirmed = result
       else this.calls.resolve(number, result.value)
     } catch (error) {
       if (this.#host.isTransient(error)) {

@@ -1,8 +1,9 @@
-// The journal's writes to one table, over the cache of that table. Writes wait as text until the
+// The journal's writes to one table, over the cache of that table. Writes wait as JSON until the
 // table is read, so a program spends almost nothing on the jobs that other programs handle.
 
+import { Buffer } from 'node:buffer'
 import type { Write } from './draft.ts'
-import type { Line } from './layout.ts'
+import { hasSingleRows, type Line } from './layout.ts'
 import { Table } from './table.ts'
 
 /** The newest value of a row that the checkpoint may lack. */
@@ -77,9 +78,11 @@ export class Section {
     const { line, position } = this.#unread.shift()!
     const { writes, length } = line
     this.#totals.unreadBytes -= length
+    // The next line replaces this value, and the dirty row already says when the row was created.
+    if (this.#unread.length > 0 && this.dirty.size > 0 && hasSingleRows(this.#tableName)) return
     this.#totals.cachedBytes += length
-    for (const write of typeof writes === 'string'
-      ? (JSON.parse(`[${writes}]`) as Write[])
+    for (const write of Buffer.isBuffer(writes)
+      ? (JSON.parse(`[${writes.toString()}]`) as Write[])
       : writes) {
       const [, key, value, isNew] = write
       const old = this.dirty.get(key)

@@ -18,6 +18,8 @@ const QUOTA_PARTS: Partial<Record<number, number>> = { [GROWTH.stores]: 0.9, [GR
 const PIECE_BYTES = 128 * 1024
 const PIECES = { works: 2, adds: 8, perWrite: 9, keptMax: 64 }
 const CHECKPOINT_AT = { bytes: 1024 * 1024, entries: 240, writes: 8000, quietMs: 2000 }
+/** These bytes of each write do not count, so that more small jobs end before they get keys. */
+const FREE_WRITE_BYTES = 160
 /** Appends wait for a checkpoint at these multiples of CHECKPOINT_AT. */
 const FILL_MAX = { usually: 3, inBulk: 1.5, onReserve: 1 / 16 }
 /** Another program's checkpoint is taken over if it makes no step for this long. */
@@ -87,7 +89,7 @@ export class Space {
   get #fill(): number {
     const { entries, entryBytes, writeCount } = this.#journal.view
     return Math.max(
-      entryBytes / CHECKPOINT_AT.bytes,
+      (entryBytes - writeCount * FREE_WRITE_BYTES) / CHECKPOINT_AT.bytes,
       entries.length / CHECKPOINT_AT.entries,
       writeCount / CHECKPOINT_AT.writes,
     )

@@ -62,6 +62,11 @@ export class Table {
     else if (end === 'head' ? key > this.head : key < this.tail) this[end] = key
   }
 
+  /** Returns the values in memory, in no order. That is much quicker than a scan. */
+  values(): unknown[] {
+    return [...this.#rows.values()].filter(isPresent)
+  }
+
   /** Returns the rows as far as they are in memory, and the number that must be loaded for the rest. */
   scan({ limit, reverse = false, offset = 0, after }: Scan): { rows: Row[]; missingCount: number } {
     this.#sorted ??= new SortedKeys(

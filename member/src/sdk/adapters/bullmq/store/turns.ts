@@ -5,6 +5,8 @@
 import { codeOf, type Host } from './host.ts'
 
 const LOSSES_MAX = 3
+/** A large batch counts as several losses, because each attempt blocks its program for long. */
+const WRITES_PER_LOSS = 1000
 /** A turn is this much longer for each loss. */
 const TURN_MS = { perLoss: 250, max: 5000 }
 const CLAIM_TTL_SECONDS = 10
@@ -52,8 +54,9 @@ export class Turns {
     }
   }
 
-  async lost(): Promise<void> {
-    if (++this.#lossCount < LOSSES_MAX) return
+  async lost(writeCount: number): Promise<void> {
+    this.#lossCount += Math.max(1, Math.floor(writeCount / WRITES_PER_LOSS))
+    if (this.#lossCount < LOSSES_MAX) return
     const { kv, layout, call } = this.#host
     const durationMs = Math.min(this.#lossCount * TURN_MS.perLoss, TURN_MS.max)
     try {

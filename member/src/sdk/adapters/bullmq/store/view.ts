@@ -40,6 +40,8 @@ interface Evaluation<T> {
   readonly writes: Write[]
   /** The rows are current if the journal was synced after the load of this number. */
   readonly lastLoad: number
+  /** Another evaluation would have to load all rows again. */
+  readonly outgrewCache: boolean
 }
 
 export class View {
@@ -87,7 +89,7 @@ export class View {
     for (const line of lines) {
       const section = this.#sectionOf(line.section)
       section.add(line, position)
-      if (isCheap || typeof line.writes !== 'string') section.read()
+      if (isCheap || Array.isArray(line.writes)) section.read()
     }
     const sections = lines.map(({ section }) => section)
     this.entries.push({ key, position, revision, bytes, writeCount, sections })
@@ -137,16 +139,18 @@ export class View {
   /** Runs `rules` until they miss no row. Their writes are returned, and not applied. */
   async evaluate<T>(rules: (draft: Draft) => T): Promise<Evaluation<T>> {
     this.#maybeEvict()
+    let loadedBytes = 0
     for (let run = 0; run < RUNS_MAX; run++) {
       const draft = new Draft(this.#tableOf)
       try {
         const result = rules(draft)
+        const outgrewCache = loadedBytes >= CACHE_BYTES_MAX
         if (draft.misses.size === 0)
-          return { result, writes: draft.finish(), lastLoad: draft.lastLoad }
+          return { result, writes: draft.finish(), lastLoad: draft.lastLoad, outgrewCache }
       } finally {
         draft.rollBack(0)
       }
-      await this.#loadAll([...draft.misses.values()])
+      loadedBytes += await this.#loadAll([...draft.misses.values()])
     }
     throw new RaftbaseError('TIMEOUT', 'the queue changed faster than this program could read it')
   }
@@ -176,42 +180,52 @@ export class View {
     }
   }
 
-  async #loadAll(misses: Miss[]): Promise<void> {
-    const load = (miss: Miss): Promise<void> =>
+  /** Returns the bytes that have entered the cache, as do the methods below. */
+  async #loadAll(misses: Miss[]): Promise<number> {
+    const load = (miss: Miss): Promise<number> =>
       'key' in miss ? this.#loadRow(miss.table, miss.key) : this.#loadEnd(miss.table, miss)
     this.#loadingCount++
     try {
-      while (misses.length > 0) await Promise.all(misses.splice(-PARALLEL_READS_MAX).map(load))
+      let bytes = 0
+      while (misses.length > 0) {
+        const loads = misses.splice(-PARALLEL_READS_MAX).map(load)
+        for (const loaded of await Promise.all(loads)) bytes += loaded
+      }
+      return bytes
     } finally {
       this.#loadingCount--
     }
   }
 
-  async #loadRow(table: Table, key: string): Promise<void> {
+  async #loadRow(table: Table, key: string): Promise<number> {
     const { kv, layout, call } = this.#host
-    this.#fill(table, key, (await kv.get(`${layout.rows}${table.name}/${key}`, call)).value)
+    const { value } = await kv.get(`${layout.rows}${table.name}/${key}`, call)
     table.lastLoad = ++this.loadCount
+    return this.#fill(table, key, value)
   }
 
   /** Each page is a request of its own, so the event loop gets a turn between them. */
-  async #loadEnd(table: Table, { limit: count, reverse }: Scan): Promise<void> {
+  async #loadEnd(table: Table, { limit: count, reverse }: Scan): Promise<number> {
     const { kv, layout, call } = this.#host
     const prefix = `${layout.rows}${table.name}/`
     const end = reverse === true ? 'tail' : 'head'
+    let bytes = 0
     for (let left = count + PAGE_ROWS.ahead; left > 0 && !table.isComplete; left -= PAGE_ROWS.max) {
       const limit = Math.min(left, PAGE_ROWS.max)
       const after = table[end] === '' ? undefined : prefix + table[end]
       const page = await Array.fromAsync(
         kv.list({ prefix, after, reverse, limit, compacted: 'continue', ...call }),
       )
-      for (const { key, value } of page) this.#fill(table, key.slice(prefix.length), value)
+      for (const { key, value } of page) bytes += this.#fill(table, key.slice(prefix.length), value)
       table.extend(end, page[limit - 1]?.key.slice(prefix.length))
       table.lastLoad = ++this.loadCount
     }
+    return bytes
   }
 
-  #fill(table: Table, key: string, json = 'null'): void {
+  #fill(table: Table, key: string, json = 'null'): number {
     table.fill(key, JSON.parse(json))
     this.#totals.cachedBytes += CACHED_ROW_BYTES + json.length
+    return CACHED_ROW_BYTES + json.length
   }
 }

@@ -19,6 +19,7 @@ import { codeOf, type Host } from './host.ts'
 import type { Journal, StoredHead } from './journal.ts'
 import { encodeEntry, FORMAT } from './layout.ts'
 import { GROWTH, type Space } from './space.ts'
+import { Succession } from './succession.ts'
 import { Turns } from './turns.ts'
 
 const BATCH_COMMANDS_MAX = 400
@@ -58,6 +59,7 @@ export class Writer {
   readonly #parts: Parts
   readonly #id: string
   readonly #turns: Turns
+  readonly #succession: Succession
   /** The last request of each other program, as JSON. */
   readonly #requests = new Map<string, string>()
   /** The requests for which the last batch had no time. */
@@ -76,6 +78,7 @@ export class Writer {
     this.#parts = parts
     this.#id = parts.journal.writer
     this.#turns = new Turns(parts.host, this.#id)
+    this.#succession = new Succession(this.#id)
     this.calls = new Calls(parts.host, BATCH_COMMANDS_MAX)
   }
 
@@ -158,6 +161,7 @@ export class Writer {
     requests: readonly Request[],
   ): Promise<void> {
     const { host, journal } = this.#parts
+    const writer = this.#succession.next(calls.length, requests)
     let growthMax: number = GROWTH.adds
     let syncedLoadCount = -1
     for (;;) {
@@ -173,7 +177,7 @@ export class Writer {
       if (writes.length > LARGE_ENTRY_WRITES) await host.endOfTurn()
       if (writes.length > 0) {
         try {
-          return await this.#append(plan, writes, calls)
+          return await this.#append(plan, { writes, writer }, calls)
         } catch (error) {
           if (codeOf(error) !== 'NO_SPACE' || growthMax < GROWTH.removes) throw error
           // One large result must not fail the other jobs of its batch.
@@ -222,7 +226,7 @@ export class Writer {
 
   async #append(
     plan: Plan,
-    writes: readonly Write[],
+    { writes, writer }: { writes: readonly Write[]; writer: string },
     calls: readonly Call<Command, Outcome>[],
   ): Promise<void> {
     const { base, id, outcomes } = plan
@@ -231,7 +235,7 @@ export class Writer {
         format: FORMAT,
         position: base.position + 1,
         id,
-        writer: this.#id,
+        writer,
         hasInbox: true,
         previousId: base.id,
       },
@@ -244,8 +248,8 @@ export class Writer {
       this.#attempts.set(id, plan)
       return this.#send(outcomes, () => this.#parts.journal.maybeAppend(base, encoded))
     })
-    if (!isAppended && calls.length > 0) await this.#turns.lost()
-    this.#isContended = !isAppended && !this.#turns.hasClaimed
+    if (!isAppended && calls.length > 0) await this.#turns.lost(writes.length)
+    this.#isContended = isAppended ? writer !== this.#id : !this.#turns.hasClaimed
     if (!isAppended) return
     this.#settle(outcomes)
     this.#unserved = plan.unserved
@@ -282,6 +286,7 @@ export class Writer {
     const json = JSON.stringify({
       writer: this.#id,
       version: rules.version,
+      hasInbox: true,
       sentMs: clock.wallMs(),
       commands,
     } satisfies Request)
@@ -314,6 +319,7 @@ export class Writer {
         this.#settleFromReceipt(result)
         return true
       }
+      if (head.writer === this.#id) break
       if (round > HANDOVER_RENEWALS && clock.monotonicMs() >= endMs) break
       if (key !== sentKey) {
         // A call that has timed out meanwhile may have been reported as not applied.
