@@ -227,6 +227,11 @@ export UPDATE_GOLDEN ?= $(RAFTBASE_REWRITE)
 bench: bundle ## compare with etcd and Redis, and write docs/benchmarks.md; ONLY=app,mix, PAIRS, SECONDS, ETCD, REDIS_SERVER
 	@exec $(LOCKED_NODE) test/bench/compare/main.ts --only='$(ONLY)' --pairs='$(PAIRS)' --seconds='$(SECONDS)'
 
+.PHONY: bench-queues
+bench-queues: bundle ## measure BullMQ on a long queue, and with many workers beside Redis; PAIRS, REDIS_SERVER
+	@$(LOCKED_NODE) test/bench/queues/long-queue.ts
+	@exec $(LOCKED_NODE) test/bench/queues/main.ts --rounds='$(or $(PAIRS),5)'
+
 .PHONY: bench-parts
 bench-parts: bundle ## measure the codecs, HTTP/2, the key space, a large store and the archive
 	@$(LOCKED_NODE) test/bench/run.ts

@@ -1,17 +1,17 @@
 // Calls BullMQ's methods on a long queue, each with an empty cache, after `make bundle`:
 //
-//   node test/bench/queues/long-queue.ts [JOBS] [SIDE]
+//   node test/bench/queues/long-queue.ts [JOBS] [SIDE] [PATTERN OF TITLES]
 //
 // It prints each call's time, the most CPU time between two turns of the event loop, and the slowest add
 // of another process to another queue.
 
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type JobsOptions, Queue, QueueEvents, Worker } from 'bullmq'
+import { FlowProducer, type JobsOptions, Queue, QueueEvents, Worker } from 'bullmq'
 import { Servers } from './servers.ts'
 import { openQueues, type Target } from './stores.ts'
 
-const [first = '100000', second = '.'] = process.argv.slice(2)
+const [first = '100000', second = '.', pattern = ''] = process.argv.slice(2)
 const JOBS = Number(first)
 const HOUR_MS = 3_600_000
 
@@ -33,6 +33,24 @@ async function replayEvents({ name, opts }: Queue): Promise<void> {
   const events = new QueueEvents(name, { connection: opts.connection, lastEventId: '0-0' })
   await once(events, 'completed')
   await events.close()
+}
+
+async function addFlow({ name: queueName, opts }: Queue, length: number): Promise<void> {
+  const flows = new FlowProducer({ connection: opts.connection })
+  const children = Array.from({ length }, () => ({ name: 'child', queueName }))
+  await flows.add({ name: 'parent', queueName, opts: { jobId: `flow-${length}` }, children })
+  await flows.close()
+}
+
+async function addSchedulers(queue: Queue): Promise<void> {
+  let count = 0
+  const add = async () => {
+    while (count++ < JOBS) {
+      const startDate = Date.now() + Math.round(HOUR_MS * (1 + Math.random()))
+      await queue.upsertJobScheduler(`scheduler-${count}`, { every: HOUR_MS, startDate })
+    }
+  }
+  await Promise.all(Array.from({ length: 100 }, add))
 }
 
 const CALLS: Record<string, (queue: Queue) => Promise<unknown>> = {
@@ -60,6 +78,15 @@ const CALLS: Record<string, (queue: Queue) => Promise<unknown>> = {
   drain: (queue) => queue.drain(),
   'addBulk, for a tenth with a priority': (queue) => addBulks(queue, JOBS / 10, { priority: 1 }),
   obliterate: (queue) => queue.obliterate(),
+  'add a flow of a hundredth': (queue) => addFlow(queue, JOBS / 100),
+  'remove that flow': (queue) => queue.remove(`flow-${JOBS / 100}`),
+  'add a flow of a tenth': (queue) => addFlow(queue, JOBS / 10),
+  'all dependencies of that flow': async (queue) =>
+    (await queue.getJob(`flow-${JOBS / 10}`))!.getDependencies(),
+  'remove the larger flow': (queue) => queue.remove(`flow-${JOBS / 10}`),
+  'add schedulers': addSchedulers,
+  'count the schedulers': (queue) => queue.getJobSchedulersCount(),
+  'a page of schedulers': (queue) => queue.getJobSchedulers(0, 9),
 }
 
 async function addBeside(target: Target): Promise<never> {
@@ -89,6 +116,7 @@ async function measure(): Promise<void> {
     lastUs = user + system
   }, 1)
   for (const [title, call] of Object.entries(CALLS)) {
+    if (!new RegExp(pattern).test(title)) continue
     const queue = new Queue('long', { connection: await openQueues(targets[0]!) })
     await anAdd()
     other.stdout = ''

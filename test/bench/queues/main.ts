@@ -1,28 +1,31 @@
 // Measures BullMQ with one producer process and several worker processes, after `make bundle`:
 //
-//   node test/bench/queues/main.ts [--sides .,durable,plain] [--shapes 1x1,8x1,8x20] [--seconds 10]
+//   node test/bench/queues/main.ts [--sides .,durable,plain] [--shapes 1x1,8x1,8x20] [--rounds 5]
 //
 // A shape is PROCESSESxQUEUES, and each process works on every queue. A side is a kind of Redis or a
-// bundled checkout. Durable Redis needs version 7.2, which REDIS_SERVER may name.
+// bundled checkout. Durable Redis needs version 7.2, which REDIS_SERVER may name. The programs form
+// raftbase's cluster by discovery, or with --connect they are clients of three separate members.
 
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import type { TestProcess } from '../../support/test-process.ts'
-import { sum } from '../compare/statistics.ts'
+import { inTurn, spread, sum } from '../compare/statistics.ts'
 import type { Report, Settings } from './program.ts'
 import { Servers } from './servers.ts'
-import type { Target } from './stores.ts'
 
 /** The producer stays this far ahead of the workers. */
 const BACKLOG = 2000
 const POLL_MS = 200
+const VOTERS = 3
 
 const { values } = parseArgs({
   options: {
     sides: { type: 'string', default: '.,durable,plain' },
     shapes: { type: 'string', default: '1x1,8x1,8x20' },
+    rounds: { type: 'string', default: '5' },
+    connect: { type: 'boolean', default: false },
     seconds: { type: 'string', default: '10' },
     'warm-up': { type: 'string', default: '30' },
     slots: { type: 'string', default: '40' },
@@ -35,18 +38,21 @@ async function ask(program: TestProcess, allowedCount: number): Promise<Report> 
   return report as Report
 }
 
-async function measure(
-  servers: Servers,
-  targets: readonly Target[],
-  shape: string,
-): Promise<string> {
+/** Prints one run on new servers, and returns its jobs per second. */
+async function measure(side: string, shape: string): Promise<number> {
   const [workerCount = 1, queueCount = 1] = shape.split('x').map(Number)
+  const programCount = Math.max(1 + workerCount, VOTERS)
+  await using servers = new Servers()
+  const hasServers = values.connect || side === 'plain' || side === 'durable'
+  const targets = await (hasServers
+    ? servers.start(side)
+    : servers.planInstances(side, programCount))
   const names = Array.from({ length: queueCount }, (_, i) => `${shape}-${i}`)
   const concurrency = Math.ceil(Number(values.slots) / queueCount)
-  const programs = Array.from({ length: 1 + workerCount }, (_, i) => {
+  const programs = Array.from({ length: programCount }, (_, i) => {
     const settings: Settings = {
       target: targets[i % targets.length]!,
-      names,
+      names: i > workerCount ? [] : names,
       ...(i > 0 && { concurrency }),
     }
     const program = join(import.meta.dirname, 'program.ts')
@@ -76,17 +82,27 @@ async function measure(
     if (polls > 100) throw new Error(`${now.completedCount} of ${now.addedCount} jobs completed`)
     await poll(0)
   }
-  await Promise.all(programs.map((each) => each.stop()))
   const count = last.completedCount - first.completedCount
-  const shares = last.counts.map((each, i) => Math.round((100 * (each - first.counts[i]!)) / count))
+  const shares = last.counts
+    .slice(0, workerCount)
+    .map((each, i) => Math.round((100 * (each - first.counts[i]!)) / count))
   const perSecond = Math.round((1000 * count) / (last.timeMs - first.timeMs))
   const cpuUs = Math.round((last.cpuUs - first.cpuUs) / count)
-  return `${perSecond} jobs/s, ${cpuUs} µs of the programs' CPU for each, shares in % ${shares.join(' ')}`
+  console.log(
+    `${side} ${shape}: ${perSecond} jobs/s, ${cpuUs} µs of the programs' CPU for each, shares in % ${shares.join(' ')}`,
+  )
+  return perSecond
 }
 
-for (const side of values.sides.split(',')) {
-  await using servers = new Servers()
-  const targets = await servers.start(side)
-  for (const shape of values.shapes.split(','))
-    console.log(`${side} ${shape}: ${await measure(servers, targets, shape)}`)
+for (const shape of values.shapes.split(',')) {
+  const sides = values.sides.split(',').map((name) => ({ name, rates: [] as number[] }))
+  for (let round = 0; round < Number(values.rounds); round++) {
+    for (const { name, rates } of inTurn(sides, round)) rates.push(await measure(name, shape))
+  }
+  for (const { name, rates } of sides.slice(1)) {
+    const { median, min, max } = spread(rates.map((rate, i) => sides[0]!.rates[i]! / rate))
+    console.log(
+      `${shape}: ${median.toFixed(2)} times ${name} (${min.toFixed(2)} to ${max.toFixed(2)})`,
+    )
+  }
 }

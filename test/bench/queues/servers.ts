@@ -1,9 +1,10 @@
 // Starts the servers of one side, and ends them together with its programs.
 
+import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { freePorts } from '../../support/free-ports.ts'
+import { freePortOffset, freePorts } from '../../support/free-ports.ts'
 import { pollJson } from '../../support/poll.ts'
 import { type ProcessOptions, TestProcess } from '../../support/test-process.ts'
 import { startRedis } from '../compare/application/redis-servers.ts'
@@ -30,6 +31,19 @@ export class Servers {
       },
     )
     return [{ side, port }]
+  }
+
+  /** Starts no server, because the programs themselves form the cluster. */
+  async planInstances(side: string, count: number): Promise<Target[]> {
+    const ports: number[] = []
+    while (ports.length < count) ports.push(2379 + (await freePortOffset()))
+    const discover = ports.map((port) => `127.0.0.1:${port}`)
+    const secret = randomBytes(32).toString('hex')
+    return ports.map((port) => ({
+      side: resolve(side),
+      port,
+      discovery: { discover, secret, basePort: port, dataDir: join(this.#directory, `${port}`) },
+    }))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
