@@ -1,15 +1,20 @@
 // A web application at full speed, with an embedded member and default settings: sessions, rate
-// limits, a lock and a watch. It handles no error, so a refused call or a failed check ends the
-// process. Its one argument is an ApplicationProgram as JSON.
+// limits, a lock, a watch and a BullMQ queue. It handles no error, so a refused call or a failed
+// check ends the process. Its one argument is an ApplicationProgram as JSON.
 
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
-import { once } from 'node:events'
+import { on } from 'node:events'
 import { createRequire } from 'node:module'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Queue, QueueEvents, setDefaultBackendFactory, Worker } from 'bullmq'
+import type * as Adapter from '../../../../member/src/sdk/adapters/bullmq/bullmq.ts'
 import type * as Raftbase from '../../../../member/src/sdk/index.ts'
+import { liveMemory } from './live-memory.ts'
 import { Tally, WORKERS } from './tally.ts'
 
 export interface ApplicationProgram {
+  /** The folder of the package's entry points. */
   readonly bundle: string
   /** This is unique to the process, and names its counters. */
   readonly id: string
@@ -32,10 +37,13 @@ const SESSION_EVERY_MS = 20
 const ACTIVE_SESSIONS = 500
 const USERS = 20
 const RATE_WINDOW_SECONDS = 2
+const PRODUCERS = 4
+const WAITING_JOBS_MAX = 50
 
 const given = JSON.parse(process.argv[2]!) as ApplicationProgram
-const { startMember } = createRequire(import.meta.url)(given.bundle) as typeof Raftbase
-const member = await startMember()
+const load = (entry: string): unknown => createRequire(given.bundle)(`${given.bundle}/${entry}.cjs`)
+const member = await (load('embed') as typeof Raftbase).openCluster()
+setDefaultBackendFactory((load('bullmq') as typeof Adapter).createBackend(member))
 const tally = new Tally(given.tallyPath)
 const watched: Watched = { revision: given.since ?? 0, rateIncrements: 0, lockedWrites: 0 }
 const stopping = new AbortController()
@@ -62,6 +70,25 @@ async function serveRequests(worker: number): Promise<void> {
     )
     assert.equal(own.value, served)
   }
+}
+
+/** Each job deletes its order, so an order that remains shows a lost job. */
+async function addJobs(producer: number): Promise<void> {
+  for (let added = 1; !stopping.signal.aborted; added++) {
+    const order = `orders/${given.id}/${producer}/${added}`
+    await tally.count(producer, 'job', async () => {
+      await member.kv.put(order, '')
+      await queue.add('ship', order, { removeOnComplete: 100 })
+    })
+    while ((await queue.getWaitingCount()) > WAITING_JOBS_MAX) await sleep(100)
+  }
+}
+
+/** BullMQ would catch an error that a listener throws. */
+function fail(cause: unknown): void {
+  process.nextTick(() => {
+    throw new Error('the queue reported a failure', { cause })
+  })
 }
 
 /** Two holders at once would write the same number, which the watch detects. */
@@ -96,18 +123,50 @@ async function watchUntil(lastKey: string): Promise<void> {
   }
 }
 
-process.once('SIGTERM', () => stopping.abort())
+const queue = new Queue('orders').on('error', fail)
+const events = new QueueEvents('orders').on('error', fail).on('failed', fail)
+// With so many kills, a job can lose its worker more than once.
+const shipper = new Worker<string>(
+  'orders',
+  async ({ data }) => void (await member.kv.delete(data)),
+  {
+    connection: {},
+    concurrency: 2 * PRODUCERS,
+    maxStalledCount: 10,
+  },
+).on('error', fail)
 const watching = watchUntil(`end/${given.id}`)
-const workers = Array.from({ length: WORKERS }, (_, worker) => serveRequests(worker))
-process.send!('started')
-await Promise.all([...workers, takeLocks()])
+const working = Promise.all([
+  ...Array.from({ length: WORKERS }, (_, worker) => serveRequests(worker)),
+  ...Array.from({ length: PRODUCERS }, (_, producer) => addJobs(producer)),
+  takeLocks(),
+])
 
-// The member keeps running until the test has stopped every program that it wants to stop.
-process.send!('idle')
-await once(process, 'message')
-await member.kv.put(`end/${given.id}`, '')
-await watching
-process.send!(watched)
-await once(process, 'message')
+/** The test sends the name of a command, and gets its result. */
+const COMMANDS = {
+  measure: liveMemory,
+  /** Finishes the requests. The member, the watch and the queue's worker keep running. */
+  async drain() {
+    stopping.abort()
+    await working
+    return 'idle'
+  },
+  /** Returns what the watch has delivered, once it has caught up. */
+  async report() {
+    await member.kv.put(`end/${given.id}`, '')
+    await member.kv.delete(`end/${given.id}`)
+    await watching
+    return watched
+  },
+}
+export type Answers = { [K in keyof typeof COMMANDS]: Awaited<ReturnType<(typeof COMMANDS)[K]>> }
+
+process.once('SIGTERM', () => stopping.abort())
+process.send!('started')
+for await (const [command] of on(process, 'message')) {
+  if (command === 'close') break
+  process.send!(await COMMANDS[command as keyof Answers]())
+}
+await Promise.all([shipper.close(), events.close(), queue.close()])
 await member.close()
 process.disconnect()

@@ -1,4 +1,4 @@
-// Counts the increments that a program has begun and those that were acknowledged. Each count is
+// Counts the calls that a program has begun and those that were acknowledged. Each count is
 // written to a file at once, so it is exact even if the program is killed.
 
 import { openSync, readFileSync, writeFileSync, writeSync } from 'node:fs'
@@ -6,7 +6,7 @@ import { openSync, readFileSync, writeFileSync, writeSync } from 'node:fs'
 /** The number of requests that a program serves concurrently. */
 export const WORKERS = 16
 
-const KINDS = ['rate', 'own'] as const
+const KINDS = ['rate', 'own', 'job'] as const
 type Kind = (typeof KINDS)[number]
 
 export class Tally {
@@ -18,9 +18,9 @@ export class Tally {
     this.#file = openSync(path, 'r+')
   }
 
-  async count<T>(worker: number, kind: Kind, increment: () => Promise<T>): Promise<T> {
+  async count<T>(worker: number, kind: Kind, call: () => Promise<T>): Promise<T> {
     this.#add(slotOf(worker, kind))
-    const result = await increment()
+    const result = await call()
     this.#add(slotOf(worker, kind) + 1)
     return result
   }
