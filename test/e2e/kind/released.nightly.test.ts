@@ -43,6 +43,10 @@ function members(): Promise<unknown[]> {
   return ofBoth(async (one) => identities((await one.get())!))
 }
 
+function rollbackVersions(): Promise<unknown[]> {
+  return ofBoth(async (one) => (await one.get())!.status!.rollbackVersion)
+}
+
 async function expectMembers(version: string, featureLevel: number): Promise<void> {
   const statuses = (await ofBoth((one) => one.memberStatuses())).flat() as Status[]
   expect(statuses).toMatchObject(Array.from({ length: 6 }, () => ({ version, featureLevel })))
@@ -100,7 +104,12 @@ test('the members upgrade, and roll back while the window is open', async () => 
 
 test('the operator finalizes the upgrade when the window closes', async () => {
   await rollOut(VERSION, JOB_QUEUE_IMAGES.first)
+  expect(await rollbackVersions()).toEqual([PREVIOUS.version, PREVIOUS.version])
   await ofBoth((one) => change(one, { update: { progressDeadlineSeconds: 60 } }))
+  // In a release without a new feature level, only the status shows that the window has closed.
+  await expect
+    .poll(rollbackVersions, { timeout: STEP_MS_MAX, interval: 2000 })
+    .toEqual([undefined, undefined])
   await expect
     .poll(() => ofBoth((one) => one.ask<Status>('/v1/status')), {
       timeout: STEP_MS_MAX,

@@ -13,7 +13,8 @@ import { type MemberProcess, ProcessCluster } from '../../support/process-cluste
 import { checkOutRelease } from '../../support/released.ts'
 import type { Report } from './support/ledger-program.ts'
 
-const VERSIONS = IS_NIGHTLY ? (['0.3.0', '0.4.0'] as const) : (['0.4.0'] as const)
+const FEATURE_LEVELS = { '0.3.0': 2, '0.4.0': 3, '0.5.0': 4 }
+const VERSIONS = IS_NIGHTLY ? (['0.3.0', '0.4.0', '0.5.0'] as const) : (['0.5.0'] as const)
 const ROUNDS_PER_PROCESS = 5
 
 vi.setConfig({ testTimeout: 480_000 })
@@ -38,6 +39,10 @@ test.for(VERSIONS)('programs of %s can roll back until finalized', async (versio
     const hasWorked = () => (reports[i]?.rounds ?? 0) >= ROUNDS_PER_PROCESS
     await eventually(`${member.name} to work`, hasWorked, { explain: () => cluster.outputs() })
   }
+  const expectRefusal = async (member: MemberProcess) => {
+    expect(await once(start(member, released.library), 'close')).toEqual([1, null])
+    expect(member.output).toContain('invalid downgrade')
+  }
   const rollOut = async (library: string, signal: 'SIGTERM' | 'SIGKILL') => {
     for (const member of cluster.members) {
       expect(cluster.running, `The members printed: ${cluster.outputs()}`).toHaveLength(3)
@@ -59,9 +64,13 @@ test.for(VERSIONS)('programs of %s can roll back until finalized', async (versio
     .poll(async () => (await finalize()).json())
     .toMatchObject({ featureLevel: FEATURE_LEVEL })
   expect(await cluster.kill(n1, 'SIGTERM')).toBe(0)
-  expect(await once(start(n1, released.library), 'close')).toEqual([1, null])
-  expect(n1.output).toContain('invalid downgrade')
-  await run(n1, BUNDLED_LIBRARY)
+  if (FEATURE_LEVELS[version] < FEATURE_LEVEL) {
+    await expectRefusal(n1)
+    await run(n1, BUNDLED_LIBRARY)
+  } else {
+    // Without a new level, finalizing does not end the rollback.
+    await run(n1, released.library)
+  }
 
   // Every process of either version computed the same history, also from the other's snapshots.
   const { marks: history } = reports.at(-1)!

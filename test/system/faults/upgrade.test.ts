@@ -18,7 +18,7 @@ import { FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 480_000 })
 
-const RELEASED = ['0.1.0', '0.2.0', '0.3.0', '0.4.0'] as const
+const RELEASED = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0'] as const
 const VERSIONS = IS_NIGHTLY ? RELEASED : RELEASED.slice(-1)
 
 async function switchVersion(
@@ -81,6 +81,24 @@ async function expectExpiring(
   }
 }
 
+/** A member of 0.5.0 refuses to propose these calls as one batch, but must apply such a batch. */
+async function expectMixedCalls(members: readonly MemberProcess[]): Promise<void> {
+  const options = { timeoutMs: 30_000 }
+  for (const member of members) {
+    using client = clientOf(member)
+    const [, before, , , after] = await Promise.all([
+      client.kv.put('cart/old', member.name, options),
+      client.kv.get('cart/old', options),
+      client.kv.delete({ prefix: 'cart/' }, options),
+      client.kv.put('cart/new', member.name, options),
+      client.kv.get('cart/old', options),
+    ])
+    expect([before.value, after.value]).toEqual([member.name, undefined])
+  }
+  const expected = await hashOf(members[0]!)
+  for (const member of members) expect(await hashOf(member, expected.revision)).toEqual(expected)
+}
+
 /** Sends a put with a TTL, a touch and an increment over REST, and returns their statuses. */
 function restStatuses({ api }: MemberProcess): Promise<number[]> {
   const statuses = ['kv', 'touch', 'increment'].map(async (route) => {
@@ -138,6 +156,7 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
     if (awaitsArchive) await expectNoArchiveYet(archive, run)
     else await expectExpiring([n3, n1], { isLeased: version < '0.4.0' })
     if (version < '0.4.0') await expectNoRestDeadlines({ released: n3, current: n1 })
+    if (version >= '0.5.0') await expectMixedCalls([n3, n1])
     await switchVersion(run, n2, { program, signal: 'SIGTERM' })
     await switchVersion(run, n2, { program: undefined, signal: 'SIGTERM' })
     await switchVersion(run, n3, { program: undefined, signal: 'SIGKILL' })
