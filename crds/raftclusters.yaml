@@ -1851,7 +1851,7 @@ spec:
                           description: >-
                             If true, a new cluster continues from the archive that an earlier cluster of this name and
                             namespace has left at this location, and starts empty only if there is none. It has no effect
-                            once the cluster has formed, or with spec.bootstrap. It requires version 0.6.0.
+                            once the cluster has formed, or with spec.bootstrap.
                         encryptionKeySecretRef: &archive-key
                           # +typeName: KeySecretRef
                           type: object

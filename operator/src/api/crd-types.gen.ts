@@ -653,7 +653,7 @@ export type ArchiveSpec = {
   readonly retention?: string
   /** How long a change may wait for its upload, in ms, s, m or h, from 50ms. A longer interval saves requests, but a disaster loses more. More than a minute acts as a minute. Defaults to 1s. */
   readonly interval?: string
-  /** If true, a new cluster continues from the archive that an earlier cluster of this name and namespace has left at this location, and starts empty only if there is none. It has no effect once the cluster has formed, or with spec.bootstrap. It requires version 0.6.0. */
+  /** If true, a new cluster continues from the archive that an earlier cluster of this name and namespace has left at this location, and starts empty only if there is none. It has no effect once the cluster has formed, or with spec.bootstrap. */
   readonly restoreOnCreate?: boolean
   /** A Secret with the archive's encryption keys. The first key encrypts, and all keys decrypt. */
   readonly encryptionKeySecretRef?: KeySecretRef
