@@ -14,11 +14,19 @@ interface BackoffOptions extends BackoffLimits {
   readonly prng: Prng
 }
 
-/** Returns half to all of the limit after this many failures in a row, which count from 1. */
-export function backoffMs(failures: number, { baseMs, maxMs, prng }: BackoffOptions): number {
+/**
+ * Returns the longest delay after this many failures in a row, which count from 1. A caller that
+ * waits exactly this long says why it needs no jitter.
+ */
+export function backoffLimitMs(failures: number, { baseMs, maxMs }: BackoffLimits): number {
   invariant(failures >= 1, 'a backoff follows no failure', { failures })
-  const limitMs = Math.min(maxMs, baseMs * 2 ** Math.min(failures - 1, 30))
-  return limitMs / 2 + prng.next(Math.ceil(limitMs / 2))
+  return Math.min(maxMs, baseMs * 2 ** Math.min(failures - 1, 30))
+}
+
+/** Returns half to all of that limit. */
+export function backoffMs(failures: number, options: BackoffOptions): number {
+  const limitMs = backoffLimitMs(failures, options)
+  return limitMs / 2 + options.prng.next(Math.ceil(limitMs / 2))
 }
 
 /** Counts the failures of one retry loop. */

@@ -2,6 +2,7 @@
 // never moves a running pod. The leading operator therefore deletes a standby pod once another node
 // can take it. This needs permission to read nodes.
 
+import { backoffLimitMs } from '../../lib/backoff.ts'
 import { pause, type Timers } from '../../lib/clock.ts'
 import type { Logger } from '../../lib/telemetry/logger.ts'
 import type { KubeObject } from './api/kube-object.ts'
@@ -21,9 +22,9 @@ import {
 const ROUND_MS = 60_000
 /**
  * The pause after moving a pod. It doubles while pods still share a node, because the scheduler may
- * have constraints that this module does not know.
+ * have constraints that this module does not know. Only the leader moves pods, so there is no jitter.
  */
-const REST_MS = { first: 10 * 60_000, longest: 24 * 60 * 60_000 } as const
+const REST = { baseMs: 10 * 60_000, maxMs: 24 * 60 * 60_000 }
 /** Only one page is read. One of this many nodes should be free, or the next check finds one. */
 const NODES_MAX = 500
 const PODS_MAX = 50
@@ -46,7 +47,7 @@ interface PodSpec {
 /** Runs until `signal` is aborted. */
 export async function keepSpread(options: SpreadOptions, signal: AbortSignal): Promise<void> {
   const { timers, log } = options
-  let restMs: number = REST_MS.first
+  let moveCount = 0
   let waitMs = ROUND_MS
   while (!signal.aborted) {
     await pause(timers, waitMs, signal)
@@ -54,10 +55,8 @@ export async function keepSpread(options: SpreadOptions, signal: AbortSignal): P
     waitMs = ROUND_MS
     try {
       const found = await spreadOnce(options, signal)
-      if (found === 'apart') restMs = REST_MS.first
-      if (found !== 'moved') continue
-      waitMs = restMs
-      restMs = Math.min(2 * restMs, REST_MS.longest)
+      if (found === 'apart') moveCount = 0
+      if (found === 'moved') waitMs = backoffLimitMs(++moveCount, REST)
     } catch (error) {
       if (!isKubeError(error)) throw error
       if (!signal.aborted)

@@ -2,6 +2,7 @@
 // written first, because latched decisions must be stored before they take effect. It is also
 // written on every exit path that can write.
 
+import { backoffLimitMs } from '../../../lib/backoff.ts'
 import { defined } from '../../../lib/defined.ts'
 import type { Clock, Timers } from '../../../lib/clock.ts'
 import type { Logger } from '../../../lib/telemetry/logger.ts'
@@ -67,9 +68,11 @@ import { Topology } from './topology.ts'
 const CONFLICT_WAIT_MS = 250
 /** The delay before retrying a change that a member rejected. */
 const REFUSED_WAIT_MS = 2000
-/** The delay before retrying a write that the API server rejected. It doubles with each attempt. */
-const HELD_MIN_MS = 5000
-const HELD_MAX_MS = 5 * 60_000
+/**
+ * Plans leave out a write that the API server rejected for this long. There is no jitter, because
+ * this starts no timer: the work queue decides when the next reconcile runs.
+ */
+const HELD = { baseMs: 5000, maxMs: 5 * 60_000 }
 
 interface ClusterReconcilerOptions {
   readonly api: KubeApi
@@ -352,7 +355,7 @@ export class ClusterReconciler implements Reconciler {
     const title = held !== undefined && before.includes(held) ? undefined : held
     const { generation } = cluster.metadata
     const tries = memory.rejection?.generation === generation ? memory.rejection.tries + 1 : 1
-    const heldMs = Math.min(HELD_MAX_MS, HELD_MIN_MS * 2 ** (tries - 1))
+    const heldMs = backoffLimitMs(tries, HELD)
     const first = before.length > 0 ? observed.rejection : undefined
     const rejection = {
       what: first?.what ?? describeAction(action),

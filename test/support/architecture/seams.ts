@@ -67,6 +67,13 @@ export const SEAMS: readonly Seam[] = [
     homes: ['lib/prng.ts'],
   },
   {
+    name: 'a formula for backoff',
+    code: /\bMath\.min\(.*(?:\b2 \* [\w.#]*(?:retry|wait|rest|pause|delay|backoff)Ms\b|(?:_MS|Ms) \* 2\b)/,
+    modules: [],
+    within: SOURCES,
+    homes: ['lib/backoff.ts'],
+  },
+  {
     name: 'the disk',
     code: /(?!)/,
     modules: ['node:fs', 'node:fs/promises'],

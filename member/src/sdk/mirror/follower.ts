@@ -1,6 +1,7 @@
 // Keeps the copy of a mirror up to date, knows whether it is current, and lets the program's own
 // writes wait for it (docs/mirrors.md).
 
+import { backoffLimitMs } from '../../../../lib/backoff.ts'
 import { compareBytes } from '../../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { type RpcClient, closedError, TIMEOUT_MS } from '../../client/rpc-client.ts'
@@ -22,8 +23,7 @@ const BEATS_PER_CONFIRMATION = 10
 /** A heartbeat or a write waits this long, which outlasts an election. */
 const WAIT_MS = 2000
 /** A revision whose changes take longer than this has probably changed nothing in the prefix. */
-const EVENT_MS_MIN = 10
-const EVENT_MS_MAX = 320
+const EVENT_WAIT = { baseMs: 10, maxMs: 320 }
 /** The pause after an error that needs a person. */
 const RETRY_MS = 10_000
 
@@ -175,12 +175,13 @@ export class Follower {
   async #compareWhileQuiet(): Promise<void> {
     if (this.#isComparing) return
     this.#isComparing = true
-    for (let pauseMs = EVENT_MS_MIN; this.#waits.size > 0; ) {
+    for (let round = 1; this.#waits.size > 0; ) {
       const { revision } = this.copy
-      await this.#rpc.pause(pauseMs, this.ended)
+      // This waits for an event and follows no failure, so it has no jitter.
+      await this.#rpc.pause(backoffLimitMs(round, EVENT_WAIT), this.ended)
       const isQuiet = this.#state === 'watching' && this.copy.revision === revision
       if (isQuiet) await this.#compare().catch((error: unknown) => this.#report(error))
-      pauseMs = this.copy.revision === revision ? Math.min(2 * pauseMs, EVENT_MS_MAX) : EVENT_MS_MIN
+      round = this.copy.revision === revision ? round + 1 : 1
     }
     this.#isComparing = false
   }

@@ -2,6 +2,7 @@
 // uploads, and each retries its own failures. Time, cluster and storage arrive through the options,
 // so the simulator runs this code unchanged.
 
+import { backoffLimitMs } from '../../../../lib/backoff.ts'
 import type { ArchiveReport } from '../../../../lib/contracts/archive-report.ts'
 import { pause, type Timers } from '../../../../lib/clock.ts'
 import { defined } from '../../../../lib/defined.ts'
@@ -150,14 +151,17 @@ export class Archiver {
   /** `step` resolves with the pause before the next one. */
   async #repeat(task: Task, step: () => Promise<number>): Promise<void> {
     const { clock } = this.#options
-    let retryMs = 0
+    // A cluster has only one archiver, so its retries need no jitter.
+    const limits = { baseMs: 100, maxMs: RETRY_MS_MAX[task] }
+    let failures = 0
     while (!this.#stopping.signal.aborted) {
       const startMs = clock.monotonicMs()
       const pauseMs = await this.#attempt(task, step)
-      retryMs = pauseMs === undefined ? Math.min(RETRY_MS_MAX[task], 2 * retryMs || 100) : 0
+      failures = pauseMs === undefined ? failures + 1 : 0
+      const delayMs = pauseMs ?? backoffLimitMs(failures, limits)
       // Bases, whether they succeed or not, load the cluster for half of the time at most.
       const restMs = task === 'base' ? clock.monotonicMs() - startMs : 0
-      await pause(this.#options.timers, Math.max(restMs, pauseMs ?? retryMs), this.#stopping.signal)
+      await pause(this.#options.timers, Math.max(restMs, delayMs), this.#stopping.signal)
     }
   }
 

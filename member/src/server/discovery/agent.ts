@@ -3,6 +3,7 @@
 // simulator runs this code unchanged.
 
 import { unreachable } from '../../../../lib/assert.ts'
+import { type BackoffLimits, backoffLimitMs } from '../../../../lib/backoff.ts'
 import type { TimerHandle } from '../../../../lib/clock.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
@@ -79,8 +80,8 @@ export class Agent {
   readonly #exited = Promise.withResolvers<void>()
   readonly #process: Pick<Report, 'id' | 'startedAtMs'>
   /** These limit how often a failed member is started, and how often the store is copied here. */
-  readonly #failures = new Backoff({ firstMs: 1000, maxMs: 30_000 })
-  readonly #losses = new Backoff({ firstMs: SILENT_MS / 2, maxMs: 300_000 })
+  readonly #failures = new Cooldown({ baseMs: 1000, maxMs: 30_000 })
+  readonly #losses = new Cooldown({ baseMs: SILENT_MS / 2, maxMs: 300_000 })
   #report: Report
   #summary = ''
   #phase: Phase = 'running'
@@ -572,21 +573,23 @@ function isRemote(address: string): boolean {
   return !isLoopback(splitAddress(address).host)
 }
 
-/** The first event causes no wait. Each further one doubles it, until there is a long pause. */
-class Backoff {
-  readonly #limits: { readonly firstMs: number; readonly maxMs: number }
-  #waitMs = 0
+/**
+ * The first event causes no wait. Each further one doubles it, until there is a long pause. The wait
+ * limits the rate of this instance's own work, so no jitter shortens it.
+ */
+class Cooldown {
+  readonly #limits: BackoffLimits
+  #repeats = 0
   #untilMs = -Infinity
 
-  constructor(limits: { readonly firstMs: number; readonly maxMs: number }) {
+  constructor(limits: BackoffLimits) {
     this.#limits = limits
   }
 
   add(nowMs: number): void {
-    const { firstMs, maxMs } = this.#limits
-    const isFirst = nowMs - this.#untilMs > 2 * maxMs
-    this.#waitMs = isFirst ? 0 : Math.min(maxMs, Math.max(firstMs, 2 * this.#waitMs))
-    this.#untilMs = nowMs + this.#waitMs
+    const isFirst = nowMs - this.#untilMs > 2 * this.#limits.maxMs
+    this.#repeats = isFirst ? 0 : this.#repeats + 1
+    this.#untilMs = nowMs + (isFirst ? 0 : backoffLimitMs(this.#repeats, this.#limits))
   }
 
   isWaiting(nowMs: number): boolean {

@@ -2,6 +2,7 @@
 // decide-start.ts and restores. Storage, disk and time arrive through the options, so that the
 // simulator runs this code unchanged.
 
+import { backoffLimitMs } from '../../../../../lib/backoff.ts'
 import { showTime } from '../../../../../lib/point-in-time.ts'
 import type { Member } from '../../../store/node/member.ts'
 import { restoreDirectory, type RestoreOptions } from '../../../store/node/snapshots/restore.ts'
@@ -22,8 +23,8 @@ import { inVariables } from './settings.ts'
 
 /** An older decision, such as one from before a pause, is not acted on. */
 const FRESH_MS = 1000
-/** Each attempt to restore may download the whole store. */
-const RETRY_MS_MAX = 60_000
+/** Each attempt may download the whole store. Only one instance restores, so there is no jitter. */
+const BACKOFF = { baseMs: LOOK_MS, maxMs: 60_000 }
 const NO_PROGRESS = { begin: () => undefined, add: () => undefined }
 
 interface Options extends EmbeddedOptions, Pick<RestoreOptions, 'fs'> {
@@ -44,7 +45,7 @@ export class EmbeddedArchive {
   #found: { readonly decision: StartDecision; readonly atMs: number } | undefined
   /** This is Infinity while a listing is in flight. */
   #lookAtMs = 0
-  #retryMs = LOOK_MS
+  #failures = 0
   #isConfirmed = false
 
   constructor(options: Options) {
@@ -106,8 +107,7 @@ export class EmbeddedArchive {
       return true
     } catch (error) {
       if (error === signal.reason) return false
-      this.#lookAtMs = clock.monotonicMs() + this.#retryMs
-      this.#retryMs = Math.min(RETRY_MS_MAX, 2 * this.#retryMs)
+      this.#lookAtMs = clock.monotonicMs() + backoffLimitMs(++this.#failures, BACKOFF)
       if (!(error instanceof BackupFailure)) throw error
       this.#note(decideStart({ listing: error, nowMs: 0, unchangedMs: 0, mayCreate: false }))
       return false
