@@ -5,14 +5,14 @@ import { createHash } from 'node:crypto'
 import { invariant, unreachable } from '../../../lib/assert.ts'
 import { EMPTY_BYTES } from '../../../lib/bytes.ts'
 import { defined } from '../../../lib/defined.ts'
-import { RaftbaseError } from '../../../lib/errors.ts'
+import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type Code, CODES } from '../net/grpc/status.ts'
 import { BATCH_BYTES_MAX, BATCH_WINDOW } from '../wire/batch-limits.ts'
 import * as wire from '../wire/batch.gen.ts'
 import { Writer } from '../wire/writer.ts'
 import { type Batch, type BatchLimits, deletesPrefix, isLeftOut, requestAt } from './batch.ts'
 import type { Reply } from './channel.ts'
-import { detailsOf, errorOf, mayHaveHappened } from './failures.ts'
+import { detailsOf, errorOf, isTransient, mayHaveHappened } from './failures.ts'
 import { BATCH_PATH, TXN } from './methods.ts'
 import { isBlocked, isOpen, isRead, type QueuedCall, type Route } from './queued-call.ts'
 import {
@@ -26,8 +26,8 @@ import { type Sender, timerMsOf } from './sender.ts'
 
 /** A server that has refused batches is asked again after this time, since it may be upgraded. */
 const REFUSED_MS = 1000
-/** The same holds for a member that has refused the delete of a prefix beside other writes. */
-const UNSHARED_MS = 60_000
+/** The same holds for one that has refused a batch's size, or a prefix's delete beside other writes. */
+const LIMITED_MS = 60_000
 /** On a slow link a larger request looks like a silent member, so it is moved only once for that. */
 const SMALL_BYTES = 16 * 1024
 /** With this much room for each field's tags and lengths, the buffer of a request need not grow. */
@@ -35,8 +35,8 @@ const FIELD_BYTES = 12
 const NO_CALLS = { calls: [], placed: [] }
 const FORGOTTEN =
   "the members no longer know this client's session, as after a restore: read the key to see whether the write was applied"
-const DEADLINE_LOST =
-  'the touch before this read has failed, and a later one has replaced the deadline: read it again'
+const OVERTAKEN =
+  'a later write of this program was applied, and the state before it is no longer kept: read again, and await the read if it must precede a write'
 
 /** The queue of the calls. It ignores news of a call that has ended. */
 export interface SessionHost {
@@ -66,8 +66,6 @@ interface Flight {
 }
 
 export class ClientSession implements BatchLimits {
-  /** This shrinks if a member or a proxy has a lower limit. */
-  bytesMax = BATCH_BYTES_MAX
   readonly #sender: Sender
   readonly #newId: () => string
   readonly #host: SessionHost
@@ -77,6 +75,8 @@ export class ClientSession implements BatchLimits {
   readonly #awaited: number[] = []
   #refusedUntilMs = -Infinity
   #unsharedUntilMs = -Infinity
+  /** A lower limit of a member or a proxy. It expires, since a rate limit has the same status. */
+  #sizeLimit: { readonly bytes: number; readonly untilMs: number } | undefined
 
   constructor(sender: Sender, newId: () => string, host: SessionHost) {
     this.#sender = sender
@@ -87,6 +87,12 @@ export class ClientSession implements BatchLimits {
   /** Returns false while the server is known to take no batches. */
   isAvailable(nowMs: number): boolean {
     return nowMs >= this.#refusedUntilMs
+  }
+
+  get bytesMax(): number {
+    const limit = this.#sizeLimit
+    const isLimited = limit !== undefined && this.#sender.clock.monotonicMs() < limit.untilMs
+    return isLimited ? limit.bytes : BATCH_BYTES_MAX
   }
 
   get sharesPrefixDeletes(): boolean {
@@ -220,12 +226,13 @@ export class ClientSession implements BatchLimits {
   #withdraw(flight: Flight, { code }: RaftbaseError): void {
     flight.isWithdrawn = true
     if (code === 'INVALID_ARGUMENT')
-      this.#unsharedUntilMs = this.#sender.clock.monotonicMs() + UNSHARED_MS
+      this.#unsharedUntilMs = this.#sender.clock.monotonicMs() + LIMITED_MS
   }
 
   #split(flight: Flight): void {
     const { calls, bytes } = flight.batch
-    if (calls.length > 1) this.bytesMax = Math.min(this.bytesMax, bytes / 2)
+    const untilMs = this.#sender.clock.monotonicMs() + LIMITED_MS
+    if (calls.length > 1) this.#sizeLimit = { bytes: Math.min(this.bytesMax, bytes / 2), untilMs }
     this.#returnAll(flight, calls.length > 1 ? 'batch' : 'single')
   }
 
@@ -289,7 +296,9 @@ export class ClientSession implements BatchLimits {
           isBatched: true,
           isOvertaken,
         })
-        if (verdict === 'retry') retried.push(call)
+        // The refusal may be due to the lack of an earlier write, which is about to be retried.
+        const isPremature = retried.length > 0 && isBlocked(call) && !isTransient(error)
+        if (verdict === 'retry' || (verdict === 'fail' && isPremature)) retried.push(call)
         else this.#settle(call, verdict, error)
       }
     }
@@ -303,15 +312,21 @@ export class ClientSession implements BatchLimits {
     const { header } = TXN.decode(results[position]!.response)
     // The further pages of a list are read at the revision of this header.
     const succeed = (found: unknown) => this.#host.succeeded(call, { ...(found as object), header })
-    const fail = (error: unknown) => this.#host.failed(call, error)
+    const fail = (error: unknown) =>
+      this.#host.failed(call, hasCode(error, 'REVISION_COMPACTED') ? overtaken(error) : error)
     const deadline = batch.replacedDeadline(position, results)
     const found = placed.find((one) => one.position === position)
-    if (deadline === 'lost') fail(new RaftbaseError('TIMEOUT', DEADLINE_LOST))
+    if (deadline === 'lost') fail(overtaken())
     else if (deadline !== undefined) succeed(deadline)
     else if (found !== undefined) succeed(call.method.decode(found.response))
     else
       this.#sender.send({ ...call, bytes: requestAt(call, header!.revision) }).then(succeed, fail)
   }
+}
+
+/** A newer state would break the order. The program has named no revision, so it may simply retry. */
+function overtaken(cause?: unknown): RaftbaseError {
+  return new RaftbaseError('TIMEOUT', OVERTAKEN, { details: { reason: 'overtaken' }, cause })
 }
 
 function callErrorOf({ code, message, hint, details }: wire.CallStatus): RaftbaseError {

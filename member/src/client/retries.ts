@@ -82,7 +82,12 @@ export function leavesDoubt(reply: Reply, error: RaftbaseError): boolean {
  */
 export function mayHideCopy({ isUnsent, isDirect }: Reply, error: RaftbaseError): boolean {
   if (isUnsent === true || isDirect === true || isRefusedByProxy(error)) return false
-  return isRetryable(error, true) || error.code === 'MEMBER_REMOVED'
+  return !holdsForAllCopies(error)
+}
+
+/** Returns true for a refusal that depends on neither the member nor the moment. */
+export function holdsForAllCopies(error: RaftbaseError): boolean {
+  return !isRetryable(error, true) && error.code !== 'MEMBER_REMOVED'
 }
 
 function isRefusedByProxy({ details }: RaftbaseError): boolean {

@@ -10,7 +10,13 @@ import { CODES } from '../net/grpc/status.ts'
 import type { Channel } from './channel.ts'
 import { becauseLeaderless, errorOf, reworded } from './failures.ts'
 import type { Method } from './methods.ts'
-import { type CallVerdict, decideRetry, leavesDoubt } from './retries.ts'
+import {
+  type CallVerdict,
+  decideRetry,
+  holdsForAllCopies,
+  leavesDoubt,
+  mayHideCopy,
+} from './retries.ts'
 
 /** The default timeout of a request. */
 export const TIMEOUT_MS = 10_000
@@ -48,6 +54,7 @@ export class Sender {
   async send<Response>(call: Outgoing<Response>, isLastOfTurn = false): Promise<Response> {
     const { method, bytes, timeoutAtMs, signal, isLocal } = call
     let isInDoubt = false
+    let mayHaveCopy = false
     for (let failures = 1; ; failures++) {
       signal?.throwIfAborted()
       const timeoutMs = timerMsOf(timeoutAtMs - this.clock.monotonicMs())
@@ -59,10 +66,13 @@ export class Sender {
       const pauseMs = this.backoffMs(failures)
       // Even if this attempt was certainly not applied, an earlier one may have been.
       isInDoubt ||= leavesDoubt(reply, error)
+      const isKeyWrite = method.batchKind !== undefined && !method.isIdempotent
+      mayHaveCopy ||= isKeyWrite && mayHideCopy(reply, error)
       const verdict = decideRetry(error, {
         isRead: method.isRead === true,
         isRepeatable: method.isIdempotent,
-        isInDoubt,
+        isInDoubt:
+          isInDoubt || (mayHaveCopy && (reply.isUnsent === true || !holdsForAllCopies(error))),
         isLast: method.isSentOnce === true || this.isLastAttempt(call, pauseMs),
         isBatched: false,
       })

@@ -31,7 +31,9 @@ export async function* readPages(
     try {
       page = await read(request)
     } catch (error) {
-      const mayRetry = hasCode(error, 'REVISION_COMPACTED') && ++attempts < ATTEMPTS_MAX
+      const isOvertaken = error instanceof RaftbaseError && error.details['reason'] === 'overtaken'
+      const mayRetry =
+        (isOvertaken || hasCode(error, 'REVISION_COMPACTED')) && ++attempts < ATTEMPTS_MAX
       // A first page that a write follows is read at a past revision too.
       if (mayRetry && allowsChanges && revision === 0n) continue
       if (!mayRetry || unreadCount === undefined) throw error
@@ -40,14 +42,17 @@ export async function* readPages(
       revision = later
       continue
     }
+    // Revision 0 means the latest, which could differ from page to page.
+    revision ||= BigInt(page.header?.revision ?? 0)
+    // A page that a write follows may lack the count, and it is too late for one after a compaction.
+    const needsCount = page.more && page.count === 0 && left > page.kvs.length && !allowsChanges
+    const { count } = needsCount ? await read({ ...request, revision, countOnly: true }) : page
     yield page
     const last = page.kvs.at(-1)
     if (!page.more || last === undefined) return
     attempts = 0
     left -= page.kvs.length
-    unreadCount = page.count - page.kvs.length
-    // Revision 0 means the latest, which could differ from page to page.
-    revision ||= BigInt(page.header?.revision ?? 0)
+    unreadCount = count - page.kvs.length
     unread = restOf(unread, last.key)
   }
 }

@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { Reply } from '../../../member/src/client/channel.ts'
-import { NO_LEADER } from '../../../member/src/server/etcd-api/error-map.ts'
+import { NO_LEADER, refusalStatus } from '../../../member/src/server/etcd-api/error-map.ts'
 import { CODES, OK, status } from '../../../member/src/net/grpc/status.ts'
 import * as wire from '../../../member/src/wire/batch.gen.ts'
 import { BATCH_WINDOW } from '../../../member/src/wire/batch-limits.ts'
@@ -96,11 +96,14 @@ test('a turn beyond the limits of a batch is split', async () => {
   expect(methods).toHaveLength(3 + 2)
 })
 
-test('a batch that a proxy finds too large is split', async () => {
+test('a batch that a proxy finds too large is split, and later ones are for a minute', async () => {
   const { program, methods, add } = await start()
   program.once('Batch', async () => ({ status: status('resourceExhausted', 'too large') }))
   expect(await Promise.all([add(), add()])).toEqual([1, 2])
-  expect(methods).toEqual(['Batch', 'Batch'])
+  expect(methods.splice(0)).toEqual(['Batch', 'Batch'])
+  program.blockedMs += 60_000
+  await Promise.all([add(), add()])
+  expect(methods).toEqual(['Batch'])
 })
 
 const FAULTS: Record<string, (send: () => Promise<Reply>) => Promise<Reply>> = {
@@ -136,6 +139,18 @@ test.each([
   expect(outcomes).toEqual([{ error }, { value }])
 })
 
+test.each([
+  { reply: { status: NO_LEADER }, error: 'OUTCOME_UNKNOWN' },
+  { reply: { status: NO_LEADER, isDirect: true as const }, error: 'NO_LEADER' },
+])('an unbatched write ends with $error after refusals', async ({ reply, error }) => {
+  const { program, add } = await start(3)
+  program.intercept = async () => ({ status: NO_LEADER, isDirect: true })
+  program.once('Increment', async () => reply)
+  const outcome = outcomeOf(add({ timeoutMs: 300 }))
+  await program.pass(500)
+  expect(outcome).toEqual({ error })
+})
+
 test('a slow batch keeps its result, and later ones stay within the window', async () => {
   const { program, kv, add } = await start()
   program.once('Batch', FAULTS['the response is lost']!)
@@ -156,6 +171,16 @@ test('a refused write is retried only if no later write of its key was applied',
   await program.pass(100)
   expect(outcomes.map(({ error }) => error)).toEqual(['OVERLOADED', undefined, undefined])
   expect((await read).value).toBe('3')
+})
+
+test('a write is not refused for the lack of an earlier one that is retried', async () => {
+  const { program, kv } = await start()
+  const results = [NO_LEADER, refusalStatus('keyNotFound')].map(({ code, message }) =>
+    wire.newCallResult({ status: wire.newCallStatus({ code, message }) }),
+  )
+  program.once('Batch', async () => replyOf({ results }))
+  await Promise.all([kv.put('a', 1), kv.put('a', 2, { keepTtl: true }), program.pass(100)])
+  expect((await kv.get('a')).value).toBe('2')
 })
 
 test('a write that may be older than the loss of its session is not sent again', async () => {
@@ -225,6 +250,25 @@ test.each([10, 5000])(
     expect(methods.filter((method) => method === 'Batch')).toHaveLength(count === 10 ? 2 : 5)
   },
 )
+
+test('a long list that a write follows outlasts a compaction', async () => {
+  const { program, kv } = await start()
+  await Promise.all(Array.from({ length: 5000 }, (_, i) => kv.put(`p/${i}`, '')))
+  const entries = kv.list({ prefix: 'p/' })
+  await Promise.all([entries.next(), kv.put('p/0', 'new')])
+  program.member.compact()
+  expect(await countOf(entries)).toBe(4999)
+})
+
+test('a read that comes too late for its revision may be repeated, and shows no later write', async () => {
+  const { program, kv } = await start()
+  program.once('Batch', (send) => send().then(() => (program.member.compact(), LOST)))
+  const list = (options = {}) => countOf(kv.list({ prefix: 't', ...options }))
+  const calls = [list(), kv.expiry('text'), list({ compacted: 'continue' }), kv.delete('text')]
+  const [results] = await Promise.all([Promise.allSettled(calls), program.pass(100)])
+  const late = { reason: { code: 'TIMEOUT', details: { reason: 'overtaken' } } }
+  expect(results).toMatchObject([late, late, { value: 0 }, { value: { count: 1 } }])
+})
 
 test.each([false, true])(
   'writes are applied once if an older member refuses their batch (applied before: %s)',

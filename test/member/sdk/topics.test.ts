@@ -221,3 +221,10 @@ test('in a nearly full store, only the messages fail that do not fit by themselv
   expect(seen).toEqual(small)
   expect(writeCount).toBeLessThan(30)
 })
+
+test('a message arrives once if a proxy repeats a write that has no session', async () => {
+  const { program, cluster, seen } = start()
+  program.once(WRITE, (send) => send().then(send))
+  await Promise.all([cluster.publish('t', 'once'), program.pass(500)])
+  expect(seen).toEqual(['once'])
+})

@@ -54,8 +54,11 @@ export class BatchWriter {
         if (isInDoubt(error)) return this.#resolveDoubt({ key, batch, ifRevision, error }, timeout)
         if (!hasCode(error, 'CONDITION_FAILED')) throw error
       }
+      const { bytes, revision } = await this.#keys.get(key, timeout.call)
+      // Without a session, a write that a proxy repeats conflicts with its own first copy.
+      if (bytes !== undefined && Buffer.compare(bytes, batch) === 0) return revision
       // The key has expired or was evicted, or an earlier batch was applied after its timeout.
-      ifRevision = (await this.#keys.get(key, timeout.call)).revision
+      ifRevision = revision
     }
     throw this.#rpc.timeoutError('the message could not be published in time')
   }

@@ -103,7 +103,10 @@ describe.each([
     await keyv.delete('deleted')
     await keyv.deleteMany([...Array.from({ length: 100 }, String), 'many'])
     await cleared.clear()
-    expect(errors).toMatchObject(Array.from({ length: 3 }, () => ({ code: 'NO_LEADER' })))
+    // Only the last call was sent, because its store has a circuit breaker of its own.
+    expect(errors).toMatchObject(
+      ['NO_LEADER', 'NO_LEADER', 'OUTCOME_UNKNOWN'].map((code) => ({ code })),
+    )
 
     await program.recover()
     await keyv.set('rewritten', 'new')
