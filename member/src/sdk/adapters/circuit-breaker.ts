@@ -63,11 +63,19 @@ export class CircuitBreaker {
    * Runs `call`, which must pass its argument on to the cluster. During an outage, it rejects
    * without running `call`. A RaftbaseError has been reported by the time it is thrown.
    */
-  async run<T>(call: (options: CallOptions) => Promise<T>): Promise<T> {
+  run<T>(call: (options: CallOptions) => Promise<T>): Promise<T> {
+    return this.#mustWait ? this.handle.finishBeforeClose(this.#run(call)) : this.#run(call)
+  }
+
+  get #mustWait(): boolean {
+    return this.#confirming !== undefined || this.#waitingCount > 0
+  }
+
+  async #run<T>(call: (options: CallOptions) => Promise<T>): Promise<T> {
     const startMs = this.#clock.monotonicMs()
     this.#lastCallMs = startMs
     let timeoutMs = this.#timeoutMs
-    if (this.#confirming !== undefined || this.#waitingCount > 0) {
+    if (this.#mustWait) {
       this.#waitingCount++
       await this.#confirming
       this.#waitingCount--

@@ -104,3 +104,14 @@ test('a lasting refusal is no outage, and is reported once a minute', async () =
   }
   expect(lines).toEqual(['a call to the cluster failed', 'a call to the cluster failed'])
 })
+
+test('close completes a write that waits for the first probe', async () => {
+  const { program, write } = scene()
+  program.once('Range', (send) => program.rpc.pause(100).then(send))
+  program.once('Put', async () => LOST)
+  write()
+  await program.pass(0)
+  const waiting = write()
+  await Promise.all([program.cluster.close(), program.pass(200)])
+  expect(waiting).toEqual({ value: 'done' })
+})
