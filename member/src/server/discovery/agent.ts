@@ -435,9 +435,9 @@ export class Agent {
         return directory.record === undefined ? save() : this.#reload(save)
       }
       case 'markBootstrapped':
-        this.#warnOfCreation()
         return directory.save({ ...directory.record!, consent: undefined })
       case 'bootstrap':
+        this.#warnOfCreation()
         return this.#start(step.type, initialIdentityOf(step.founding, name))
       case 'join': {
         const { token, clusterId } = step.orders
@@ -544,8 +544,9 @@ export class Agent {
   }
 
   #warnOfCreation(): void {
-    const { cluster, founding, name } = this.#report
-    if (!founding!.voters.includes(name)) return
+    // After a restart, the other first voters may have been serving for a long time.
+    if (!this.#isNew && this.clusterReports.some(({ memberId }) => memberId !== undefined)) return
+    const { cluster } = this.#report
     const message = `created the new, empty cluster ${cluster}, because no instance had one. That is right at the first start. Otherwise the data directory was not kept: RAFTBASE_CREATE=never makes instances wait for their data instead`
     this.#problems.report('newCluster', message)
   }

@@ -141,9 +141,22 @@ export const FORMING = {
 
   async 'a founder that returns late takes its seat'(platform) {
     const [, late] = await withAbsentFounder(platform)
+    late.warnings.clear()
     late.start()
     await platform.settle(3000)
     platform.expect('no seat has moved', platform.rules.copyCount === 3)
+    platform.expect('it reports no new cluster', !late.warnings.has('newCluster'))
+  },
+
+  async 'only the first start warns of a new cluster, however soon it ends'(platform) {
+    const [only] = platform.add(1, { create: 'alone' })
+    await platform.until('it leads', 5000, () => only.member?.leader)
+    only.kill()
+    const hasWarned = only.warnings.delete('newCluster')
+    only.start()
+    await platform.settle(5000)
+    platform.expect('the restart does not warn', !only.warnings.has('newCluster'))
+    platform.expect('the first start warns', hasWarned)
   },
 
   async 'a late founder makes a majority after another has died'(platform) {
