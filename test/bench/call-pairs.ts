@@ -1,13 +1,15 @@
-// Times every pair of `kv` calls, each arriving 500 times a second at three members. It divides the
+// Times every pair of calls, each arriving 500 times a second at three members. It divides the
 // median latency on shared keys by that of the slower call on unrelated keys. Run it with
-// `node test/bench/call-pairs.ts [milliseconds for each measurement]`.
+// `node test/bench/call-pairs.ts [milliseconds for each measurement] [group] [call]`. The group is
+// `kv` by default, or one of GROUPS. With a call, only its pairs are timed.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '../../member/src/sdk/connect.ts'
-import { type Call, keyCalls, pairsOf } from '../support/call-pairs.ts'
+import { type Call, type Calls, GROUPS, keyCalls, pairsOf } from '../support/call-pairs.ts'
 import { ProcessCluster } from '../support/process-cluster.ts'
 
 const DURATION_MS = Number(process.argv[2] ?? 700)
+const [GROUP = 'kv', ONLY] = process.argv.slice(3)
 const PREFIXES = 50
 const RATIO_MAX = 3
 
@@ -34,6 +36,9 @@ async function measure(pair: readonly Call[], prefixCount: number): Promise<numb
   return Math.max(...latencies.map(medianOf))
 }
 
+const groups = new Map(Object.entries({ kv: keyCalls, ...GROUPS }))
+const callsOf = groups.get(GROUP)
+if (callsOf === undefined) throw new Error(`the group must be one of ${[...groups.keys()].join()}`)
 const cluster = await ProcessCluster.create(3)
 try {
   cluster.startAll()
@@ -41,11 +46,12 @@ try {
   await using client = connect({
     endpoints: cluster.members.map(({ clientPort }) => `http://127.0.0.1:${clientPort}`),
   })
-  const calls = keyCalls(client)
+  const calls: Calls = callsOf(client)
   // This warms up the compilers.
-  for (const call of Object.values(calls)) await measure([calls.put, call], 1)
+  for (const call of Object.values(calls)) await measure([keyCalls(client).put, call], PREFIXES)
   const ratios: number[] = []
   for (const names of pairsOf(calls)) {
+    if (ONLY !== undefined && !names.includes(ONLY)) continue
     const pair = names.map((name) => calls[name]!)
     await Promise.all(Array.from({ length: PREFIXES }, (_, i) => client.kv.put(`${i}/key`, 1)))
     const unrelatedMs = await measure(pair, PREFIXES)

@@ -5,14 +5,7 @@ import { expect, test } from 'vitest'
 import type { Channel } from '../../../member/src/client/channel.ts'
 import { Cluster } from '../../../member/src/sdk/cluster.ts'
 import { Programs } from '../../../member/src/simulator/programs.ts'
-import {
-  type Calls,
-  cacheCalls,
-  keyCalls,
-  limiterCalls,
-  pairsOf,
-  sessionCalls,
-} from '../../support/call-pairs.ts'
+import { type Calls, GROUPS, pairsOf } from '../../support/call-pairs.ts'
 
 const PLACEMENTS: Record<string, (i: number) => readonly [prefix: number, key: number]> = {
   'one key': () => [0, 0],
@@ -20,12 +13,21 @@ const PLACEMENTS: Record<string, (i: number) => readonly [prefix: number, key: n
   'unrelated keys': (i) => [i, 0],
 }
 /** Up to eight of these run one after another on a key, with two or three calls each. */
-const WITH_STEPS = new Set([
-  'limiter addAndRenew',
-  'limiter refund',
-  'session touch',
-  'session destroy',
-])
+const WITH_STEPS = /limiter (addAndRenew|refund)|session (set|compareAndSet|touch|destroy|clear)/
+/** Each of these gets a lease, queues, writes, and releases the lease. */
+const LOCKS = /cluster (lock|lead|tryLock|semaphore)/g
+/** Up to eight of these hold back the later operations too. */
+const LISTINGS = /session (all|ids|length)/
+const SAVES = /session (set|compareAndSet)/
+const NETWORK = { delayMinMs: 1, delayMaxMs: 1, lost: 0, doubled: 0, reorders: false }
+
+function limitOf(names: string, placement: string): [calls: number, rounds: number] {
+  // docs/bursts.md names this exception: a save reads and then writes, and its session waits for it.
+  const isSerial = placement === 'unrelated keys' ? /set .* clear/ : SAVES
+  if (SAVES.test(names) && isSerial.test(names)) return [16, 2 * 16]
+  if (WITH_STEPS.test(names)) return [140, LISTINGS.test(names) ? 36 : 28]
+  return [16, 3 + 4 * (names.match(LOCKS)?.length ?? 0)]
+}
 
 /** Holds back each response until all requests in flight have theirs, which ends a round. */
 function inRounds(channel: Channel): { count: number } {
@@ -46,34 +48,38 @@ function inRounds(channel: Channel): { count: number } {
   return rounds
 }
 
-test.each(
-  Object.entries({ kv: keyCalls, cache: cacheCalls, limiter: limiterCalls, session: sessionCalls }),
-)('no pair of %s calls takes a round for each call', async (group, callsOf) => {
-  const programs = new Programs(1, { leases: true })
-  for (const member of programs.cluster.members) member.start()
-  const channel = programs.channelOf(0)
-  const rounds = inRounds(channel)
-  const cluster = new Cluster(programs.rpcClientOver(channel), 'program')
-  await programs.settle(
-    programs.cluster.world.sleep(10_000).then(() => cluster.kv.put('ready', '')),
-    'no start',
-  )
-  const calls: Calls = callsOf(cluster)
-  const slow: string[] = []
-  for (const pair of pairsOf(calls)) {
-    const [count, roundsMax] = pair.some((name) => WITH_STEPS.has(`${group} ${name}`))
-      ? [140, 28]
-      : [16, 3]
-    for (const [placement, placeOf] of Object.entries(PLACEMENTS)) {
+const CASES = Object.entries(GROUPS).flatMap(([group, callsOf]) =>
+  Object.keys(PLACEMENTS).map((placement) => [group, placement, callsOf] as const),
+)
+
+test.each(CASES)(
+  'no pair of %s calls on %s takes a round for each call',
+  async (group, placement, callsOf) => {
+    const programs = new Programs(1, {
+      leases: true,
+      adjust: (plan) => ({ ...plan, members: 3, network: { ...plan.network, ...NETWORK } }),
+    })
+    for (const member of programs.cluster.members) member.start()
+    const channel = programs.channelOf(0)
+    const rounds = inRounds(channel)
+    const cluster = new Cluster(programs.rpcClientOver(channel), 'program')
+    await programs.settle(
+      programs.cluster.world.sleep(10_000).then(() => cluster.kv.put('ready', '')),
+      'no start',
+    )
+    const calls: Calls = callsOf(cluster)
+    const slow: string[] = []
+    for (const pair of pairsOf(calls)) {
+      const names = pair.map((name) => `${group} ${name}`).join(' ')
+      const [count, roundsMax] = limitOf(names, placement)
       rounds.count = 0
       const made = Array.from({ length: count }, (_, i) => {
-        const [prefix, key] = placeOf(i)
+        const [prefix, key] = PLACEMENTS[placement]!(i)
         return calls[pair[i % 2]!]!(`${prefix}/${key}`, `${prefix}/`)
       })
       await programs.settle(Promise.all(made), 'no answer')
-      if (rounds.count > roundsMax)
-        slow.push(`${pair.join(' and ')} on ${placement}: ${rounds.count}`)
+      if (rounds.count > roundsMax) slow.push(`${pair.join(' and ')}: ${rounds.count}`)
     }
-  }
-  expect(slow).toEqual([])
-})
+    expect(slow).toEqual([])
+  },
+)

@@ -15,6 +15,8 @@ export interface Access {
    * concurrent requests have no order to keep, and one at a time they would time out.
    */
   readonly isPerRequest?: boolean
+  /** True for a read of all keys. While many of these wait, a further one holds nothing back. */
+  readonly isListing?: boolean
 }
 
 type Track = <T>(operation: Promise<T>) => Promise<T>
@@ -23,6 +25,7 @@ export class OperationOrder {
   readonly #track: Track
   readonly #last = new Map<Access['key'], Promise<void>>()
   readonly #holders = new Map<Access['key'], number>()
+  #listingCount = 0
 
   /** `track` gets each operation that makes a call later, so that `close` can wait for it. */
   constructor(track: Track) {
@@ -33,7 +36,10 @@ export class OperationOrder {
   run<T>(access: Access, operation: () => Promise<T>): Promise<T> {
     const earlier = this.#earlier(access.key)
     if (earlier === undefined && !access.hasSteps) return operation()
-    return this.#track(this.#runAfter(earlier, access, operation))
+    if (access.isListing !== true) return this.#track(this.#runAfter(earlier, access, operation))
+    const isBusy = this.#listingCount++ >= HOLDERS_MAX
+    const listed = isBusy ? earlier!.then(operation) : this.#runAfter(earlier, access, operation)
+    return listed.finally(() => this.#listingCount--)
   }
 
   #earlier(key: Access['key']): Promise<unknown> | undefined {
@@ -44,21 +50,24 @@ export class OperationOrder {
 
   async #runAfter<T>(
     earlier: Promise<unknown> | undefined,
-    { key, hasSteps, isPerRequest = false }: Access,
+    { key, hasSteps, isPerRequest = false, isListing = false }: Access,
     operation: () => Promise<T>,
   ): Promise<T> {
     const { promise, resolve } = Promise.withResolvers<void>()
     if (key === ALL_KEYS) this.#last.clear()
     this.#last.set(key, promise)
-    const holds = hasSteps && !(isPerRequest && (this.#holders.get(key) ?? 0) >= HOLDERS_MAX)
-    if (holds) this.#countHolder(key, 1)
+    const holderCount = Math.max(this.#holders.get(key) ?? 0, this.#holders.get(ALL_KEYS) ?? 0)
+    const holds = hasSteps && !(isPerRequest && holderCount >= HOLDERS_MAX)
+    // A write of all keys makes each key wait for the holders of the others.
+    const isCounted = holds || (key === ALL_KEYS && !hasSteps && !isListing)
+    if (isCounted) this.#countHolder(key, 1)
     let result: Promise<T>
     try {
       if (earlier !== undefined) await earlier
       result = operation()
       if (holds) await result
     } finally {
-      if (holds) this.#countHolder(key, -1)
+      if (isCounted) this.#countHolder(key, -1)
       if (this.#last.get(key) === promise) this.#last.delete(key)
       resolve()
     }

@@ -65,7 +65,7 @@ const TTL_SECONDS = 24 * 60 * 60
 const SEEN_MS_MAX = 1000
 /** A delete has a second step only if its outcome is unknown. */
 const DELETING = { hasSteps: true, isPerRequest: true } as const
-const LISTING: Access = { key: ALL_KEYS, hasSteps: false }
+const LISTING: Access = { key: ALL_KEYS, hasSteps: false, isListing: true }
 
 /**
  * Keeps sessions in the cluster, under the prefix `session/` by default. Without a callback, a
