@@ -209,7 +209,8 @@ export class Keys {
   get(key: Key, options: ReadOptions = {}): Promise<Entry | Missing> {
     return this.#run(this.#rpc, { name: 'kv.get', target: key, options }, () => {
       checkOptions('kv.get', options, READ_VALIDATORS)
-      const request = newRangeRequest({ key: keyBytes(key), ...readFields(options) })
+      const { serializable, revision } = readFields(options)
+      const request = newRangeRequest({ key: keyBytes(key), serializable, revision })
       return this.#range(request, request, options).then(entryOf)
     })
   }
@@ -563,7 +564,7 @@ function explainMissingKey(cause: unknown): never {
 function readFields({ revision, isLocal }: ReadOptions) {
   return {
     serializable: isLocal === true,
-    ...(revision === undefined ? {} : { revision: BigInt(revision) }),
+    revision: revision === undefined ? 0n : BigInt(revision),
   }
 }
 

@@ -134,14 +134,12 @@ class BatchReader {
   bytes = 0
   readonly #member: ServingMember
   readonly #caller: BatchCall['caller']
-  readonly #hasOverdue: boolean
+  #hasOverdue: boolean | undefined
   #cost = 0
 
   constructor(member: ServingMember, caller: BatchCall['caller']) {
     this.#member = member
     this.#caller = caller
-    const { earliestMs } = member.stateMachine.store.deadlines
-    this.#hasOverdue = earliestMs + OVERDUE_MS <= member.clusterTimeMs()
   }
 
   /** The read's cost is estimated as that of `like`. */
@@ -150,6 +148,7 @@ class BatchReader {
     const { store } = stateMachine
     const { key, rangeEnd } = query
     const refusal = refusalOfNeed(stateMachine, this.#caller, { type: 'read', key, rangeEnd })
+    this.#hasOverdue ??= store.deadlines.earliestMs + OVERDUE_MS <= this.#member.clusterTimeMs()
     if (this.#hasOverdue || refusal !== undefined) return undefined
     if (intervalKind(query) !== 'point') {
       if (store.isCostlyRange(like)) return undefined
