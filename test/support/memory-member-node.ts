@@ -260,6 +260,7 @@ export class MemoryMemberNode implements MemberNode {
       compactRevision: this.#compactRevision,
       keyCount: this.#history.size,
       stateBytes: 0,
+      reservedBytes: 0,
       quotaBytes: undefined,
       quotaUsedBytes: 0,
       disk: undefined,

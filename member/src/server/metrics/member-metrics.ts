@@ -158,6 +158,11 @@ export class NodeMetrics implements NodeObserver {
     )
     gauge('raftbase_mvcc_live_keys', 'Keys that exist now.', (s) => s.keyCount)
     gauge('raftbase_mvcc_state_bytes', 'Off-heap memory used by the state.', (s) => s.stateBytes)
+    gauge(
+      'raftbase_mvcc_reserved_bytes',
+      'Off-heap memory allocated for future writes.',
+      (s) => s.reservedBytes,
+    )
     this.#observeSpace(member)
     this.#observeDisposable(member)
     gauge('raftbase_transport_connected_peers', 'Peers with both connections open.', (s) => {

@@ -351,7 +351,7 @@ function copyRetained(
       count++
     }
   }
-  const slab = new Slab({ words, firstSequence, sparseRecords: count })
+  const slab = new Slab({ buffer: new ArrayBuffer(4 * words), firstSequence, sparseRecords: count })
   for (const source of sources) {
     for (let record = 0; record < source.count; record++) {
       const word = source.offsetAt(record)

@@ -17,6 +17,7 @@ import {
   VALUE_BYTES_MAX,
   wordsOf,
 } from './slab.ts'
+import { SlabReserve } from './slab-reserve.ts'
 
 /** Larger records get a slab of their own, so that they do not waste the rest of a shared one. */
 const SHARED_RECORD_WORDS_MAX = SLAB_WORDS_MAX / 4
@@ -36,6 +37,7 @@ export class RecordLog {
   #open = false
   #allocatedBytes = 0
   #usedBytes = 0
+  readonly #reserve = new SlabReserve()
 
   /** The slabs, oldest first. The list is valid until the next append or compaction step. */
   get slabs(): readonly Slab[] {
@@ -50,6 +52,10 @@ export class RecordLog {
 
   get usedBytes(): number {
     return this.#usedBytes
+  }
+
+  get reservedBytes(): number {
+    return this.#reserve.bytes
   }
 
   slabOf(location: Location): Slab {
@@ -235,7 +241,8 @@ export class RecordLog {
     this.sealLast()
     const shared = Math.min(SLAB_WORDS_MAX, Math.max(FIRST_SLAB_WORDS, this.#usedBytes / 4))
     const size = words > SHARED_RECORD_WORDS_MAX ? words : Math.max(words, shared)
-    const slab = new Slab({ words: size, firstSequence: this.#nextSequence })
+    const buffer = this.#reserve.take(size, this.#usedBytes)
+    const slab = new Slab({ buffer, firstSequence: this.#nextSequence })
     this.#slabs.push(slab)
     this.#firstSequences.push(this.#nextSequence)
     this.#open = true

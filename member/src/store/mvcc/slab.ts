@@ -111,8 +111,8 @@ export class Slab {
   #deadlines: Float64Array | undefined
   #areDeadlinesShared = false
 
-  constructor(options: { words: number; firstSequence: number; sparseRecords?: number }) {
-    const buffer = new ArrayBuffer(options.words * 4)
+  constructor(options: { buffer: ArrayBuffer; firstSequence: number; sparseRecords?: number }) {
+    const { buffer } = options
     this.bytes = new Uint8Array(buffer)
     this.words = new Uint32Array(buffer)
     this.firstSequence = options.firstSequence

@@ -145,6 +145,11 @@ export class Store {
     return parts.reduce((sum, part) => sum + part.allocatedBytes, 0)
   }
 
+  /** The memory that is allocated for future records, in addition to `bytes`. */
+  get reservedBytes(): number {
+    return this.#state.log.reservedBytes
+  }
+
   /** The live keys of each disposable class. Class N is at position N - 1. */
   get disposables(): readonly KeySizes[] {
     return this.#state.totals.disposables

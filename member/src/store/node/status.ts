@@ -129,6 +129,7 @@ export function memberStatus(parts: StatusParts): MemberStatus {
     compactRevision: Math.max(0, store.compactRevision),
     keyCount: store.keyCount,
     stateBytes: store.bytes,
+    reservedBytes: store.reservedBytes,
     quotaBytes: Number.isFinite(parts.quotaBytes) ? parts.quotaBytes : undefined,
     quotaUsedBytes: Math.max(stateMachine.quotaUsedBytes, stateMachine.footprintBytes),
     compactsAtQuota: parts.compactsAtQuota,
