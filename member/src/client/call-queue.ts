@@ -117,7 +117,7 @@ export class CallQueue {
         state: 'held',
         route: method.batchKind === undefined ? 'single' : 'batch',
         serial: this.#callCount++,
-        delaysClose: method.isRead !== true && this.#unfinished.maybeBegin(),
+        epoch: method.isRead === true ? undefined : this.#unfinished.begin(),
         fallback,
         resolve,
         reject,
@@ -322,7 +322,7 @@ export class CallQueue {
   #end(call: QueuedCall, error: unknown): void {
     moveTo(call, 'ended')
     if (!isRead(call)) this.#writeCount--
-    if (call.delaysClose) this.#unfinished.end(error)
+    if (call.epoch !== undefined) this.#unfinished.end(call.epoch, error)
     if (call.onAbort !== undefined) this.#aborts.delete(call.signal, call.onAbort)
     this.#order.remove(call.place)
   }

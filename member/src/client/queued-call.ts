@@ -19,8 +19,8 @@ export interface QueuedCall extends Outgoing {
   state: CallState
   route: Route
   readonly serial: number
-  /** True for a write that was made before `close`. */
-  readonly delaysClose: boolean
+  /** The epoch of a write, which tells whether `close` waits for it. */
+  readonly epoch: number | undefined
   readonly fallback: ((options: CallOptions) => Promise<unknown>) | undefined
   readonly resolve: (result: never) => void
   readonly reject: (error: unknown) => void

@@ -73,6 +73,21 @@ test('after a wait that gave up, as in a failed leave, close still waits for wri
   expect(warnings).toEqual([])
 })
 
+test.each([
+  { wait: 'is running', firstMs: 500, closeMs: 100 },
+  { wait: 'has ended', firstMs: 500, closeMs: 700 },
+  { wait: 'has given up', firstMs: 4000, closeMs: 3500 },
+])('close completes the writes since a signal, whose wait $wait', async ({ firstMs, closeMs }) => {
+  const { program, kv } = await start(3)
+  program.once('Put', (send) => program.rpc.pause(firstMs).then(send))
+  outcomeOf(kv.put('a', ''))
+  const signalled = program.rpc.finishWrites()
+  const later = outcomeOf(Promise.all(times(10, (i) => kv.put('b', i))).then(Boolean))
+  await program.pass(closeMs)
+  await Promise.all([signalled, program.cluster.close(), program.pass(6000)])
+  expect(later).toEqual({ value: true })
+})
+
 test('the timeouts of a batch keep the stack of its failure, and capture none of their own', async () => {
   const { program, kv } = await start(4)
   const { stackTraceLimit } = Error
