@@ -13,19 +13,22 @@ const PLACEMENTS: Record<string, (i: number) => readonly [prefix: number, key: n
   'unrelated keys': (i) => [i, 0],
 }
 /** Up to eight of these run one after another on a key, with two or three calls each. */
-const WITH_STEPS = /limiter (addAndRenew|refund)|session (set|compareAndSet|touch|destroy|clear)/
+const WITH_STEPS = /limiter (addAndRenew|refund)|session (set|compareAndSet|touch|destroy)/
 /** Each of these gets a lease, queues, writes, and releases the lease. */
 const LOCKS = /cluster (lock|lead|tryLock|semaphore)/g
-/** Up to eight of these hold back the later operations too. */
-const LISTINGS = /session (all|ids|length)/
+/** These wait for the earlier operations with steps on every key, and hold back the later ones. */
+const ON_ALL_KEYS = /session (all|ids|length)|limiter deletePrefix/
 const SAVES = /session (set|compareAndSet)/
 const NETWORK = { delayMinMs: 1, delayMaxMs: 1, lost: 0, doubled: 0, reorders: false }
 
 function limitOf(names: string, placement: string): [calls: number, rounds: number] {
-  // docs/bursts.md names this exception: a save reads and then writes, and its session waits for it.
-  const isSerial = placement === 'unrelated keys' ? /set .* clear/ : SAVES
-  if (SAVES.test(names) && isSerial.test(names)) return [16, 2 * 16]
-  if (WITH_STEPS.test(names)) return [140, LISTINGS.test(names) ? 36 : 28]
+  // docs/bursts.md names these exceptions, in which the order needs the rounds.
+  const isSerial =
+    names.includes('session clear') ||
+    (SAVES.test(names) && placement !== 'unrelated keys') ||
+    (WITH_STEPS.test(names) && ON_ALL_KEYS.test(names) && placement !== 'one key')
+  if (isSerial) return [16, 2 * 16]
+  if (WITH_STEPS.test(names)) return [140, 28]
   return [16, 3 + 4 * (names.match(LOCKS)?.length ?? 0)]
 }
 

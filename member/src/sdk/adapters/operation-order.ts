@@ -11,12 +11,11 @@ export interface Access {
   /** True if the operation makes a call after its first `await`. */
   readonly hasSteps: boolean
   /**
-   * True if every request may cause the operation. On a busy key it then holds nothing back, because
-   * concurrent requests have no order to keep, and one at a time they would time out.
+   * True if every request may cause the operation. On a busy key it then overlaps with others of its
+   * kind and with single calls, because concurrent requests have no order to keep, and one at a time
+   * they would time out.
    */
   readonly isPerRequest?: boolean
-  /** True for a read of all keys. While many of these wait, a further one holds nothing back. */
-  readonly isListing?: boolean
 }
 
 type Track = <T>(operation: Promise<T>) => Promise<T>
@@ -25,7 +24,8 @@ export class OperationOrder {
   readonly #track: Track
   readonly #last = new Map<Access['key'], Promise<void>>()
   readonly #holders = new Map<Access['key'], number>()
-  #listingCount = 0
+  /** Each promise resolves once the overlapping operations that have begun on its key have ended. */
+  readonly #overlapping = new Map<Access['key'], Promise<void>>()
 
   /** `track` gets each operation that makes a call later, so that `close` can wait for it. */
   constructor(track: Track) {
@@ -36,10 +36,7 @@ export class OperationOrder {
   run<T>(access: Access, operation: () => Promise<T>): Promise<T> {
     const earlier = this.#earlier(access.key)
     if (earlier === undefined && !access.hasSteps) return operation()
-    if (access.isListing !== true) return this.#track(this.#runAfter(earlier, access, operation))
-    const isBusy = this.#listingCount++ >= HOLDERS_MAX
-    const listed = isBusy ? earlier!.then(operation) : this.#runAfter(earlier, access, operation)
-    return listed.finally(() => this.#listingCount--)
+    return this.#track(this.#runAfter(earlier, access, operation))
   }
 
   #earlier(key: Access['key']): Promise<unknown> | undefined {
@@ -50,28 +47,36 @@ export class OperationOrder {
 
   async #runAfter<T>(
     earlier: Promise<unknown> | undefined,
-    { key, hasSteps, isPerRequest = false, isListing = false }: Access,
+    { key, hasSteps, isPerRequest = false }: Access,
     operation: () => Promise<T>,
   ): Promise<T> {
     const { promise, resolve } = Promise.withResolvers<void>()
     if (key === ALL_KEYS) this.#last.clear()
     this.#last.set(key, promise)
-    const holderCount = Math.max(this.#holders.get(key) ?? 0, this.#holders.get(ALL_KEYS) ?? 0)
-    const holds = hasSteps && !(isPerRequest && holderCount >= HOLDERS_MAX)
-    // A write of all keys makes each key wait for the holders of the others.
-    const isCounted = holds || (key === ALL_KEYS && !hasSteps && !isListing)
-    if (isCounted) this.#countHolder(key, 1)
+    const holds = hasSteps && !(isPerRequest && (this.#holders.get(key) ?? 0) >= HOLDERS_MAX)
+    if (holds) this.#countHolder(key, 1)
     let result: Promise<T>
     try {
       if (earlier !== undefined) await earlier
+      // Otherwise the second attempt of a delete could remove what this operation creates.
+      if (hasSteps && !isPerRequest && this.#overlapping.has(key)) await this.#overlapping.get(key)
       result = operation()
       if (holds) await result
+      else if (hasSteps) this.#addOverlapping(key, result)
     } finally {
-      if (isCounted) this.#countHolder(key, -1)
+      if (holds) this.#countHolder(key, -1)
       if (this.#last.get(key) === promise) this.#last.delete(key)
       resolve()
     }
     return result
+  }
+
+  #addOverlapping(key: Access['key'], result: Promise<unknown>): void {
+    const forget = (): void => {
+      if (this.#overlapping.get(key) === ended) this.#overlapping.delete(key)
+    }
+    const ended = Promise.allSettled([this.#overlapping.get(key) ?? result, result]).then(forget)
+    this.#overlapping.set(key, ended)
   }
 
   #countHolder(key: Access['key'], change: number): void {

@@ -12,7 +12,7 @@ import { fastify } from 'fastify'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { SessionStore } from '../../../../member/src/sdk/adapters/session/session.ts'
 import { ApplyingMember } from '../../server/etcd-api/applying-member.ts'
-import { LOST, outcomeOf, Program } from '../program.ts'
+import { LOST, outcomeOf, pass, Program } from '../program.ts'
 import { Browser, expressRoutes, fastifyRoutes, SECRET } from './support/session-routes.ts'
 
 const HOUR_MS = 3_600_000
@@ -338,4 +338,44 @@ test('bad input is refused with the name of its field, and without its value', a
   expect(String(reasons[3])).not.toContain('secret')
   expect(() => new SessionStore({} as never)).toThrow('openCluster()')
   expect(() => new SessionStore(program.cluster, { ttl: 5 } as never)).toThrow('mean ttlSeconds')
+})
+
+describe('among many calls that are not awaited', () => {
+  const IDS = Array.from({ length: 12 }, (_, i) => String(i))
+
+  test('each listing shows exactly the earlier writes', async () => {
+    const { store } = storeAt(4)
+    await Promise.all(IDS.map((id) => store.set(id, cookieFor(HOUR_MS))))
+    const calls = IDS.map((id) => Promise.all([store.destroy(id), store.length()]))
+    const counts = (await Promise.all(calls)).map(([, count]) => count)
+    expect(counts).toEqual(IDS.map((_, i) => IDS.length - 1 - i))
+  })
+
+  test('a read follows the save of its session', async () => {
+    const { store } = storeAt(4)
+    const save = promisify(store.compareAndSet.bind(store))
+    const [, , , read] = await Promise.all([
+      Promise.all(IDS.map(() => store.clear())),
+      store.set('a', cookieFor(HOUR_MS)),
+      save('a', 'a', { ...cookieFor(HOUR_MS), user: 'ada' }),
+      store.get('a'),
+    ])
+    expect(read).toMatchObject({ user: 'ada' })
+  })
+
+  test.each(['destroy', 'clear'])('a repeated %s spares a later session', async (method) => {
+    const { program, store } = storeAt()
+    // The last delete and its second attempt are lost, so the third attempt is late.
+    let count = 0
+    program.intercept = (name, send) =>
+      name === 'DeleteRange' && [12, 13].includes(++count)
+        ? program.rpc.pause(100).then(() => LOST)
+        : send()
+    await Promise.all([
+      ...IDS.map(() => (method === 'clear' ? store.clear() : store.destroy('a'))),
+      store.set('a', cookieFor(HOUR_MS)),
+      pass(program.member.timers, 1000, 5),
+    ])
+    expect([count, await store.ids()]).toEqual([14, ['a']])
+  })
 })

@@ -65,7 +65,7 @@ const TTL_SECONDS = 24 * 60 * 60
 const SEEN_MS_MAX = 1000
 /** A delete has a second step only if its outcome is unknown. */
 const DELETING = { hasSteps: true, isPerRequest: true } as const
-const LISTING: Access = { key: ALL_KEYS, hasSteps: false, isListing: true }
+const LISTING: Access = { key: ALL_KEYS, hasSteps: false }
 
 /**
  * Keeps sessions in the cluster, under the prefix `session/` by default. Without a callback, a
@@ -220,7 +220,7 @@ export class SessionStore extends EventEmitter {
   clear(): Promise<void>
   clear(callback?: SessionCallback): void
   clear(callback?: SessionCallback): unknown {
-    const cleared = this.#run({ key: ALL_KEYS, ...DELETING }, (keys) => keys.clear())
+    const cleared = this.#run({ key: ALL_KEYS, hasSteps: true }, (keys) => keys.clear())
     return answer(cleared, callback)
   }
 
