@@ -1,6 +1,6 @@
 // The space and time that BullMQ's jobs take on a real member. The figures of docs/bullmq.md are
-// what this file prints. RAFTBASE_JOBS and RAFTBASE_BACKLOG shorten it, but a member's history alone
-// takes 70,000 jobs to reach its level.
+// what this file prints. RAFTBASE_JOBS and RAFTBASE_BACKLOG shorten it, but a member's memory and disk
+// take 140,000 jobs to reach their level, which must happen in the first half of the run.
 
 import { execFile } from 'node:child_process'
 import { readdirSync, statSync } from 'node:fs'

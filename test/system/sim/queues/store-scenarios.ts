@@ -271,7 +271,10 @@ export const STORE_SCENARIOS = {
     const value = JSON.stringify('x'.repeat(17 * MIB))
     await writer.take().then(writer.checkpoint)
     kv.list = async function* (options) {
-      if (options?.prefix !== `${LAYOUT.rows}counter/`) return yield* world.kv.list(options)
+      if (options?.prefix !== `${LAYOUT.rows}counter/`) {
+        yield* world.kv.list(options)
+        return
+      }
       loadCount++
       const entries = await Array.fromAsync(world.kv.list(options))
       yield* entries.map((entry) => ({ key: entry.key, value }) as typeof entry)
