@@ -33,6 +33,20 @@ test('a job fails with the start of an error that is larger than a request', asy
   expect((await queue.getJob('1'))?.failedReason).toBe('x'.repeat(65_536))
 })
 
+test('a worker starts each job of a backlog before it fetches the next one', async () => {
+  const fetchedAtStart: number[] = []
+  let fetchedCount = 0
+  const allStarted = Promise.withResolvers<void>()
+  const { queue, worker } = await started(() => {
+    if (fetchedAtStart.push(fetchedCount) === 5) allStarted.resolve()
+    return allStarted.promise
+  })
+  worker.on('active', () => fetchedCount++).concurrency = 5
+  await queue.addBulk(Array.from({ length: 5 }, () => ({ name: 'job', data: {} })))
+  await allStarted.promise
+  expect(fetchedAtStart).toEqual([1, 2, 3, 4, 5])
+})
+
 test('a bulk with a job that is too large adds none', async () => {
   const { queue } = await started(async () => {})
   const jobs = [1, 2_000_000].map((length) => ({ name: 'job', data: 'x'.repeat(length) }))

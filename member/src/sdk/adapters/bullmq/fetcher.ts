@@ -18,6 +18,11 @@ const LEAD_MS = { perJob: 5, max: 40 }
 /** The tokens of a worker's own loop. A program that polls with `getNextJob` would block the line. */
 const LOOP_TOKEN = /^[\da-f-]{36}:\d+$/
 const WORKER_ID_LENGTH = 8
+/**
+ * BullMQ fills all free slots, one round trip each, before it starts a job or renews its lock. It
+ * starts one after each fetch that names a due time, and this past one has no other effect.
+ */
+const START_NOW = { dueMs: 1 }
 
 /** BullMQ fetches once the time `score` has come. */
 export interface Marker {
@@ -81,7 +86,7 @@ export class Fetcher {
       this.noteFetched(fetched)
       // An `add` of the same batch returns to its caller before the worker starts that job.
       await endOfMicrotasks()
-      return fetched
+      return fetched.job === undefined ? fetched : { ...fetched, ...START_NOW }
     } catch (error) {
       await store.host.pause(FAILED_FETCH_MS, blocking)
       throw error
