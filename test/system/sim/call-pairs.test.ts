@@ -16,8 +16,8 @@ const PLACEMENTS: Record<string, (i: number) => readonly [prefix: number, key: n
 const WITH_STEPS = /limiter (addAndRenew|refund)|session (set|compareAndSet|touch|destroy)/
 /** Each of these gets a lease, queues, writes, and releases the lease. */
 const LOCKS = /cluster (lock|lead|tryLock|semaphore)/g
-/** These wait for the earlier operations with steps on every key, and hold back the later ones. */
-const ON_ALL_KEYS = /session (all|ids|length)|limiter deletePrefix/
+/** This waits for the earlier operations with steps on every key, and holds back the later ones. */
+const ON_ALL_KEYS = /limiter deletePrefix/
 const SAVES = /session (set|compareAndSet)/
 const NETWORK = { delayMinMs: 1, delayMaxMs: 1, lost: 0, doubled: 0, reorders: false }
 

@@ -101,10 +101,21 @@ export class CircuitBreaker {
    * returns the options for each call, so that together they keep to the timeout.
    */
   runInOrder<T>(access: Access, operation: (call: () => CallOptions) => Promise<T>): Promise<T> {
+    return this.#runSteps((call) => this.#order.run(access, () => operation(call)))
+  }
+
+  /** Acts as `runInOrder`, for `OperationOrder.list`. */
+  listInOrder<Row>(
+    read: (call: () => CallOptions, key?: string) => Promise<Row[]>,
+    keyOf: (row: Row) => string,
+  ): Promise<Row[]> {
+    return this.#runSteps((call) => this.#order.list((key) => read(call, key), keyOf))
+  }
+
+  #runSteps<T>(steps: (call: () => CallOptions) => Promise<T>): Promise<T> {
     return this.run(({ timeoutMs = this.#timeoutMs }) => {
       const endMs = this.#clock.monotonicMs() + timeoutMs
-      const call = () => this.#callOptions(Math.max(1, endMs - this.#clock.monotonicMs()))
-      return this.#order.run(access, () => operation(call))
+      return steps(() => this.#callOptions(Math.max(1, endMs - this.#clock.monotonicMs())))
     })
   }
 

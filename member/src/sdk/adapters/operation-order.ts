@@ -5,6 +5,8 @@
 export const ALL_KEYS = Symbol('all keys')
 /** A key is busy once this many operations hold back the later ones. */
 const HOLDERS_MAX = 8
+/** A listing reads at most this many keys separately. With more, it waits for their operations. */
+const SEPARATE_READS_MAX = 100
 
 export interface Access {
   readonly key: string | typeof ALL_KEYS
@@ -36,7 +38,28 @@ export class OperationOrder {
   run<T>(access: Access, operation: () => Promise<T>): Promise<T> {
     const earlier = this.#earlier(access.key)
     if (earlier === undefined && !access.hasSteps) return operation()
+    if (access.key === ALL_KEYS) this.#last.clear()
     return this.#track(this.#runAfter(earlier, access, operation))
+  }
+
+  /**
+   * Lists all keys at this place in the order. Waiting for every earlier operation would hold back
+   * all later ones, so each key with an unfinished operation is read separately, in its own order.
+   * `read` returns the rows of all keys or of one, and must make its first call at once.
+   */
+  async list<Row>(
+    read: (key?: string) => Promise<Row[]>,
+    keyOf: (row: Row) => string,
+  ): Promise<Row[]> {
+    const all = { key: ALL_KEYS, hasSteps: false } as const
+    if (this.#last.size === 0 || this.#last.size > SEPARATE_READS_MAX) return this.run(all, read)
+    const unfinished = new Set([...this.#last.keys()].filter((key) => typeof key === 'string'))
+    const [listed, ...separate] = await Promise.all([
+      this.#runAfter(this.#last.get(ALL_KEYS), all, read),
+      ...Array.from(unfinished, (key) => this.run({ key, hasSteps: false }, () => read(key))),
+    ])
+    const rows = listed.filter((row) => !unfinished.has(keyOf(row))).concat(...separate)
+    return rows.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
   }
 
   #earlier(key: Access['key']): Promise<unknown> | undefined {
@@ -51,7 +74,6 @@ export class OperationOrder {
     operation: () => Promise<T>,
   ): Promise<T> {
     const { promise, resolve } = Promise.withResolvers<void>()
-    if (key === ALL_KEYS) this.#last.clear()
     this.#last.set(key, promise)
     const holds = hasSteps && !(isPerRequest && (this.#holders.get(key) ?? 0) >= HOLDERS_MAX)
     if (holds) this.#countHolder(key, 1)

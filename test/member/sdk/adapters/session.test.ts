@@ -10,6 +10,7 @@ import express from 'express'
 import expressSession from 'express-session'
 import { fastify } from 'fastify'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { SeededPrng } from '../../../../lib/prng.ts'
 import { SessionStore } from '../../../../member/src/sdk/adapters/session/session.ts'
 import { ApplyingMember } from '../../server/etcd-api/applying-member.ts'
 import { LOST, outcomeOf, pass, Program } from '../program.ts'
@@ -350,6 +351,35 @@ describe('among many calls that are not awaited', () => {
     const counts = (await Promise.all(calls)).map(([, count]) => count)
     expect(counts).toEqual(IDS.map((_, i) => IDS.length - 1 - i))
   })
+
+  test.each([4, 3])(
+    'listings keep their place among saves, destroys and clears at level %i',
+    async (level) => {
+      const { store } = storeAt(level)
+      const prng = new SeededPrng(level)
+      const model = new Map<string, number>()
+      const expected: unknown[] = []
+      const listings: Promise<unknown>[] = []
+      const writes = Array.from({ length: 60 }, (_, step) => {
+        const ids = [...model.keys()].toSorted()
+        expected.push(
+          ids,
+          ids.map((id) => ({ id, step: model.get(id) })),
+        )
+        listings.push(store.ids(), store.all())
+        const id = IDS[prng.next(IDS.length)]!
+        if (step % 25 === 24) {
+          model.clear()
+          return store.clear()
+        }
+        if (prng.next(2) === 0 && model.delete(id)) return store.destroy(id)
+        model.set(id, step)
+        return store.set(id, { ...cookieFor(HOUR_MS), step })
+      })
+      await Promise.all(writes)
+      expect(await Promise.all(listings)).toMatchObject(expected)
+    },
+  )
 
   test('a read follows the save of its session', async () => {
     const { store } = storeAt(4)

@@ -5,6 +5,7 @@
 import { systemClock } from '../../../../../lib/clock.ts'
 import { hasCode } from '../../../../../lib/errors.ts'
 import type { CallOptions } from '../../../client/channel.ts'
+import type { Entry } from '../../entry.ts'
 import type { Keys } from '../../keys.ts'
 import { checkArgument, NAME } from '../../options.ts'
 import { isCloseEnough, type Lifetime } from './lifetime.ts'
@@ -23,6 +24,8 @@ const EXPIRIES_AT_ONCE = 100
 export interface SessionWrite extends Lifetime {
   readonly session: StoredSession
 }
+
+type ListedSession = StoredSession & { readonly id: string }
 
 /** The key had at least `leftMs` to live at the monotonic time `atMs`. */
 export interface SeenDeadline {
@@ -113,15 +116,16 @@ export class SessionKeys {
     await this.#repeat((options) => this.#kv.delete({ prefix: this.#prefix }, options))
   }
 
-  ids(): Promise<string[]> {
-    return Array.fromAsync(this.#entries(), ({ key }) => key.slice(this.#prefix.length))
+  /** Returns every ID, or just `only` if that session exists. */
+  ids(only?: string): Promise<string[]> {
+    return Array.fromAsync(this.#entries(only), ({ key }) => key.slice(this.#prefix.length))
   }
 
-  /** Returns every session with its `id`. Each request has the whole timeout. */
-  async list(): Promise<StoredSession[]> {
+  /** Returns the sessions that `ids` names, each with its `id`. Each request has the whole timeout. */
+  async list(only?: string): Promise<ListedSession[]> {
     const options = this.#call()
-    const entries = await Array.fromAsync(this.#entries())
-    const sessions: StoredSession[] = []
+    const entries = await Array.fromAsync(this.#entries(only))
+    const sessions: ListedSession[] = []
     for (let first = 0; first < entries.length; first += EXPIRIES_AT_ONCE) {
       const batch = entries.slice(first, first + EXPIRIES_AT_ONCE).map(async ({ key, value }) => {
         const expiry = await this.#kv.expiry(key, options)
@@ -141,8 +145,14 @@ export class SessionKeys {
     return (await this.#kv.touch(key, { ttlSeconds, ...this.#call() })) !== undefined
   }
 
-  #entries() {
+  #entries(only: string | undefined): AsyncIterable<Entry> {
+    if (only !== undefined) return this.#entryOf(only)
     return this.#kv.list({ prefix: this.#prefix, compacted: 'continue', ...this.#call() })
+  }
+
+  async *#entryOf(id: string): AsyncIterable<Entry> {
+    const entry = await this.#kv.get(this.#prefix + id, this.#call())
+    if (entry.value !== undefined) yield entry
   }
 
   #keyOf(id: string): string {

@@ -4,6 +4,7 @@
 import { EventEmitter } from 'node:events'
 import { systemClock } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
+import type { CallOptions } from '../../../client/channel.ts'
 import { TTL } from '../../expiry.ts'
 import { checkArgument, FLAG, type Validator, type Validators } from '../../options.ts'
 import {
@@ -65,7 +66,6 @@ const TTL_SECONDS = 24 * 60 * 60
 const SEEN_MS_MAX = 1000
 /** A delete has a second step only if its outcome is unknown. */
 const DELETING = { hasSteps: true, isPerRequest: true } as const
-const LISTING: Access = { key: ALL_KEYS, hasSteps: false }
 
 /**
  * Keeps sessions in the cluster, under the prefix `session/` by default. Without a callback, a
@@ -184,7 +184,10 @@ export class SessionStore extends EventEmitter {
   all<Session = StoredSession>(): Promise<Session[]>
   all<Session = StoredSession>(callback: SessionCallback<Session[]>): void
   all(callback?: SessionCallback<StoredSession[]>): unknown {
-    const sessions = this.#run(LISTING, (keys) => keys.list())
+    const sessions = this.#breaker.listInOrder(
+      (call, only) => this.#keysFor(call).list(only),
+      ({ id }) => id,
+    )
     return answer(sessions, callback)
   }
 
@@ -196,8 +199,7 @@ export class SessionStore extends EventEmitter {
   ids(): Promise<string[]>
   ids(callback: SessionCallback<string[]>): void
   ids(callback?: SessionCallback<string[]>): unknown {
-    const ids = this.#run(LISTING, (keys) => keys.ids())
-    return answer(ids, callback)
+    return answer(this.#ids(), callback)
   }
 
   /**
@@ -208,7 +210,7 @@ export class SessionStore extends EventEmitter {
   length(): Promise<number>
   length(callback: SessionCallback<number>): void
   length(callback?: SessionCallback<number>): unknown {
-    const count = this.#run(LISTING, async (keys) => (await keys.ids()).length)
+    const count = this.#ids().then(({ length }) => length)
     return answer(count, callback)
   }
 
@@ -349,9 +351,15 @@ export class SessionStore extends EventEmitter {
   }
 
   #run<T>(access: Access, operation: (keys: SessionKeys) => Promise<T>): Promise<T> {
-    return this.#breaker.runInOrder(access, (call) =>
-      operation(new SessionKeys(this.#breaker.handle.cluster.kv, this.#prefix, call)),
-    )
+    return this.#breaker.runInOrder(access, (call) => operation(this.#keysFor(call)))
+  }
+
+  #ids(): Promise<string[]> {
+    return this.#breaker.listInOrder((call, only) => this.#keysFor(call).ids(only), String)
+  }
+
+  #keysFor(call: () => CallOptions): SessionKeys {
+    return new SessionKeys(this.#breaker.handle.cluster.kv, this.#prefix, call)
   }
 }
 
