@@ -284,6 +284,7 @@ export const StatusSchema = Type.Object({
   compactRevision: Type.Optional(count('Revisions below this one cannot be read any more.')),
   keyCount: Type.Optional(count('The number of keys that currently exist.')),
   stateBytes: Type.Optional(count('Memory of the state.')),
+  reservedBytes: Type.Optional(count('Further memory that is allocated for future writes.')),
   quotaBytes: Type.Optional(count('The current space quota. It is absent if there is none.')),
   quotaUsedBytes: Type.Optional(
     count('Bytes counted against the quota: keys, values and retained history.'),

@@ -141,9 +141,8 @@ async function sampleOf(member: MemberProcess, programs: Programs, hosts: Hosts)
 async function liveSampleOf(member: MemberProcess, programs: Programs, hosts: Hosts) {
   const rss = memoryOf(member.child!.pid!).residentMb
   const threads = await programs.ask(member, 'measure')
-  const { memberId, role, stateBytes, revision, compactRevision } = await statusOf(member, hosts)
-  const metrics = (await hosts.ask(member, 'GET', '/metrics')) as string
-  const reservedBytes = Number(/^raftbase_mvcc_reserved_bytes (\d+)$/m.exec(metrics)![1])
+  const status = await statusOf(member, hosts)
+  const { memberId, role, stateBytes, reservedBytes, revision, compactRevision } = status
   const mib = {
     rss,
     programHeap: threads.program.heapBytes / MIB,
@@ -151,7 +150,7 @@ async function liveSampleOf(member: MemberProcess, programs: Programs, hosts: Ho
     memberHeap: threads.member.heapBytes / MIB,
     memberExternal: threads.member.externalBytes / MIB,
     store: stateBytes! / MIB,
-    externalBeyondStore: (threads.member.externalBytes - stateBytes! - reservedBytes) / MIB,
+    externalBeyondStore: (threads.member.externalBytes - stateBytes! - reservedBytes!) / MIB,
   }
   const figures = Object.entries(mib).map(([name, value]) => `${name}=${value.toFixed(1)}`)
   const who = `${Math.round(process.uptime())}s ${programs.current.get(member)!.id} ${role}`

@@ -161,7 +161,7 @@ export class NodeMetrics implements NodeObserver {
     gauge(
       'raftbase_mvcc_reserved_bytes',
       'Off-heap memory allocated for future writes.',
-      (s) => s.reservedBytes,
+      (s) => s.reservedBytes ?? 0,
     )
     this.#observeSpace(member)
     this.#observeDisposable(member)

@@ -291,7 +291,6 @@ export class MemberHost implements MemberNode {
       compactRevision: 0,
       keyCount: 0,
       stateBytes: 0,
-      reservedBytes: 0,
       quotaBytes: undefined,
       quotaUsedBytes: 0,
       snapshotIndex: 0,

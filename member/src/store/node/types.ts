@@ -242,7 +242,7 @@ export interface NodeStatus {
   readonly compactRevision: number
   readonly keyCount: number
   readonly stateBytes: number
-  readonly reservedBytes: number
+  readonly reservedBytes?: number
   /** The size at which writes are rejected, or undefined without a quota. */
   readonly quotaBytes: number | undefined
   /** The size of the current keys and values, or of the retained history if that is larger. */

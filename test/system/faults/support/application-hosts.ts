@@ -4,7 +4,7 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { type IncomingMessage, request as plainRequest } from 'node:http'
 import { request as secureRequest } from 'node:https'
-import { json, text } from 'node:stream/consumers'
+import { json } from 'node:stream/consumers'
 import { MEMBER_ARGS_VARIABLE } from '../../../../lib/contracts/application.ts'
 import { connect, type ConnectedCluster } from '../../../../member/src/sdk/index.ts'
 import { addressOf, urlOf } from '../../../../member/src/server/discovery/addresses.ts'
@@ -57,6 +57,6 @@ export function withManagedMembers(cluster: ProcessCluster): Hosts {
 async function ask(url: string, options: object): Promise<unknown> {
   const request = url.startsWith('https:') ? secureRequest : plainRequest
   const sent = request(url, { ...options, agent: false, signal: AbortSignal.timeout(DEADLINE_MS) })
-  const [response] = (await once(sent.end(), 'response')) as [IncomingMessage]
-  return response.headers['content-type']?.includes('json') ? json(response) : text(response)
+  const [response] = await once(sent.end(), 'response')
+  return json(response as IncomingMessage)
 }

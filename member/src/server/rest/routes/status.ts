@@ -115,6 +115,7 @@ function figuresOf(status: NodeStatus) {
     compactRevision: status.compactRevision,
     keyCount: status.keyCount,
     stateBytes: status.stateBytes,
+    ...defined({ reservedBytes: status.reservedBytes }),
     ...(status.quotaBytes === undefined ? {} : { quotaBytes: status.quotaBytes }),
     quotaUsedBytes: status.quotaUsedBytes,
     ...defined({ compactsAtQuota: status.compactsAtQuota }),
