@@ -6,11 +6,11 @@ import { join } from 'node:path'
 import { runCommand } from '../../support/command.ts'
 import { RELEASES } from '../../support/released.ts'
 
-const version = '0.4.0'
+const version = '0.5.0'
 
 export const PREVIOUS = {
   version,
-  featureLevel: 3,
+  featureLevel: 4,
   images: {
     member: `raftbase/member:${version}`,
     operator: `raftbase/operator:${version}`,
