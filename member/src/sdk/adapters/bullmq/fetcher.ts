@@ -19,8 +19,8 @@ const LEAD_MS = { perJob: 5, max: 40 }
 const LOOP_TOKEN = /^[\da-f-]{36}:\d+$/
 const WORKER_ID_LENGTH = 8
 /**
- * BullMQ fills all free slots, one round trip each, before it starts a job or renews its lock. It
- * starts one after each fetch that names a due time, and this past one has no other effect.
+ * A worker's loop fills all free slots, one round trip each, before it starts a job or renews its lock.
+ * It starts one after each fetch that names a due time, and this past one delays nothing.
  */
 const START_NOW = { dueMs: 1 }
 
@@ -86,7 +86,8 @@ export class Fetcher {
       this.noteFetched(fetched)
       // An `add` of the same batch returns to its caller before the worker starts that job.
       await endOfMicrotasks()
-      return fetched.job === undefined ? fetched : { ...fetched, ...START_NOW }
+      const fillsSlot = fetched.job !== undefined && LOOP_TOKEN.test(token)
+      return fillsSlot ? { ...fetched, ...START_NOW } : fetched
     } catch (error) {
       await store.host.pause(FAILED_FETCH_MS, blocking)
       throw error
