@@ -90,6 +90,18 @@ function printFailures(step, failures) {
     console.log(`!!! FAILED: ${failures.length - NAMES_MAX} more in ${step}`)
 }
 
+/** Many log viewers show only the end, where one file's failures would otherwise hide all others. */
+function printFirstFailures(failures) {
+  const firsts = new Map()
+  for (const failure of failures) {
+    const [file] = failure.title.split(': ')
+    if (!firsts.has(file)) firsts.set(file, failure)
+  }
+  console.log('\nThe first failure of each file:')
+  for (const { title, details } of [...firsts.values()].slice(0, NAMES_MAX))
+    console.log(`${title}: ${details[0]}`.slice(0, LINE_CHARS_MAX))
+}
+
 console.log()
 const steps = linesOf(readFileSync(join(results, 'steps'), 'utf8')).map((line) => {
   const [step, code, seconds] = line.split(' ')
@@ -105,6 +117,8 @@ reportFiles(steps.flatMap(({ step }) => filesOf(step)))
 for (const { title } of steps.flatMap(({ skipped }) => skipped))
   console.log(`!!! LEFT OUT: ${title}`)
 for (const { step, failed } of steps) printFailures(step, failed)
-const failedCount = steps.flatMap(({ failed }) => failed).length
+const allFailures = steps.flatMap(({ failed }) => failed)
+const failedCount = allFailures.length
+if (failedCount > 1) printFirstFailures(allFailures)
 console.log(`\n${steps.flatMap(({ passed }) => passed).length} passed, ${failedCount} failed`)
 process.exitCode = failedCount === 0 ? 0 : 1
