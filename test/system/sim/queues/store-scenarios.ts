@@ -6,6 +6,7 @@ import type { Rules } from '../../../../member/src/sdk/adapters/bullmq/store/bat
 import { Calls } from '../../../../member/src/sdk/adapters/bullmq/store/calls.ts'
 import { codeOf } from '../../../../member/src/sdk/adapters/bullmq/store/host.ts'
 import { Journal } from '../../../../member/src/sdk/adapters/bullmq/store/journal.ts'
+import type { Head } from '../../../../member/src/sdk/adapters/bullmq/store/layout.ts'
 import { GROWTH } from '../../../../member/src/sdk/adapters/bullmq/store/space.ts'
 import { numberKey } from '../../../../member/src/sdk/adapters/bullmq/store/table.ts'
 import { Turns } from '../../../../member/src/sdk/adapters/bullmq/store/turns.ts'
@@ -65,17 +66,25 @@ function program(
   }
 }
 
-/** Beyond the cluster's faults, writes are lost, late, repeated or unanswered, as behind a proxy. */
+async function takeMany({ take }: ReturnType<typeof program>, rounds: number, count: number) {
+  const tickets: number[] = []
+  for (let i = 0; i < rounds; i++)
+    tickets.push(...(await Promise.all(upTo(count).map(() => take()))))
+  return tickets
+}
+
+/** As behind a proxy, the fates 0 to 3 make a write lost, late, unanswered or repeated. */
+async function mistreat(world: QueueWorld, send: Parameters<Network>[0], fate: number) {
+  if (fate === 3) await send()
+  if (fate > 2) return send()
+  if (fate === 2) await send()
+  else if (fate === 1) void Promise.allSettled([world.sleep(world.prng.next(300)).then(send)])
+  throw new RaftbaseError('OUTCOME_UNKNOWN', 'no response')
+}
+
 async function takeTickets(world: QueueWorld): Promise<void> {
   const { prng, programs } = world
-  const network: Network = async (send) => {
-    const fate = prng.next(24)
-    if (fate === 3) await send()
-    if (fate > 2) return send()
-    if (fate === 2) await send()
-    else if (fate === 1) void Promise.allSettled([world.sleep(prng.next(300)).then(send)])
-    throw new RaftbaseError('OUTCOME_UNKNOWN', 'no response')
-  }
+  const network: Network = (send) => mistreat(world, send, prng.next(24))
   const takers = [1, 1, 1, 2].map((version) =>
     program(world, { network, version, timeoutMs: 3000 }),
   )
@@ -162,15 +171,38 @@ export const STORE_SCENARIOS = {
         return world.sleep(15).then(send)
       },
     })
-    const tickets: number[] = []
-    const takeMany = async ({ take }: typeof busy, rounds: number, count: number) => {
-      for (let i = 0; i < rounds; i++)
-        tickets.push(...(await Promise.all(upTo(count).map(() => take()))))
-    }
-    await Promise.all([takeMany(light, 250, 1), takeMany(busy, 40, 20)])
+    const tickets = (await Promise.all([takeMany(light, 250, 1), takeMany(busy, 40, 20)])).flat()
     check('few round trips', requestCount > 0 && requestCount < 20, requestCount)
     checkEqual('at most once', new Set(tickets), new Set(upTo(1050)))
   }),
+
+  'a handover that is lost, late, repeated or unanswered doubles no command': scripted(
+    async (world) => {
+      const tickets: number[] = []
+      for (const fate of [0, 1, 2, 3]) {
+        let handoverCount = 0
+        const light = program(world, { network: (send) => world.sleep(5).then(send) })
+        const busy = program(world, { network: (send) => world.sleep(15).then(send) })
+        const { write } = light.kv
+        let self: string | undefined
+        light.kv.write = (writes, options) => {
+          const send = () => write(writes, options)
+          const head = writes.find(({ key }) => key === LAYOUT.head)
+          const writer = (head as { value: Head } | undefined)?.value.writer
+          self ??= writer
+          if (writer === undefined || writer === self) return send()
+          handoverCount++
+          return mistreat(world, send, fate)
+        }
+        tickets.push(await light.take())
+        const taken = await Promise.all([takeMany(light, 80, 1), takeMany(busy, 20, 20)])
+        tickets.push(...taken.flat())
+        check('few round trips', handoverCount > 0, fate)
+      }
+      checkEqual('at most once', new Set(tickets), new Set(upTo(tickets.length)))
+      checkEqual('at most once', await program(world).counter(), tickets.length)
+    },
+  ),
 
   'a program waits for a renewed turn, even if it missed the end of its own': scripted(
     async (world) => {
