@@ -142,10 +142,12 @@ export function tooLarge(bytes: number): RaftbaseError {
 }
 
 export function decodeEntry(value: Uint8Array): Encoded {
-  const json =
+  const plain =
     value[0] === COMPRESSED
       ? inflateRawSync(value.subarray(1), { maxOutputLength: ENTRY_BYTES_MAX })
-      : Buffer.from(value)
+      : value
+  // Unread lines live until the next checkpoint, and a pooled buffer would keep its whole pool alive.
+  const json = Buffer.from(new Uint8Array(plain).buffer)
   const bytes = json.length
   let start = json.indexOf(NEWLINE) + 1
   if (start === 0) {
