@@ -81,7 +81,10 @@ export function decideLeaving(departure: Departure, ours: readonly Report[]): Le
   // A learner may be too busy to answer, so the membership says whether a copy is under way.
   const isCopying = ours.some(({ member }) => member?.hasLearners)
   const isShrinking = voters.length % 2 === 0 || voters.length > wantedVoterCount(ours)
-  const limitMs = isCopying || isShrinking || hasLongGrace ? HANDOVER_MS_MAX : WAIT_MS_MAX
+  // Another program is finishing its work. An archive must instead be complete within the usual grace.
+  const isInUse = isNeeded && !self.archiving && ours.some(({ phase }) => phase === 'stopping')
+  const waitsLonger = isCopying || isShrinking || hasLongGrace || isInUse
+  const limitMs = waitsLonger ? HANDOVER_MS_MAX : WAIT_MS_MAX
   if (closedMs >= limitMs) return 'outOfTime'
   if (!hasMajority(ours) && !hasLeader(ours)) return 'noMajority'
   if (cause === 'exit' && !isNeeded && closedMs >= EXIT_MS_MAX) return 'notNeeded'

@@ -357,6 +357,14 @@ export const DISCOVERY_MUTANTS: readonly Mutant[] = [
       caughtBy: ['liveness'],
     },
     {
+      name: 'leaves-slow-program',
+      what: 'voters leave while another program finishes its work',
+      from: ' || isInUse',
+      to: '',
+      discovery: 'voters that stop together serve the slowest program until it closes',
+      caughtBy: ['liveness'],
+    },
+    {
       name: 'waits-without-majority',
       what: 'a voter waits for a handover without a majority',
       from: "if (!hasMajority(ours) && !hasLeader(ours)) return 'noMajority'",

@@ -367,6 +367,15 @@ export const SEATING = {
     await platform.grow(1, { create: 'never' })
   },
 
+  async 'voters that stop together serve the slowest program until it closes'(platform) {
+    const all = await platform.grow(3)
+    for (const [i, one] of all.entries())
+      one.terminate({ graceMs: 30_000, lingerMs: i === 0 ? 15_000 : 0 })
+    await platform.pass(14_000)
+    await platform.until('all members still run', 100, () => all.every(({ member }) => member))
+    await platform.until('all have ended', 5000, () => all.every(({ life }) => !life))
+  },
+
   async 'a voter without a majority stops at once'(platform) {
     const [a, b, last] = await platform.grow(4)
     platform.destroy(a, b)
