@@ -81,8 +81,9 @@ export function decideLeaving(departure: Departure, ours: readonly Report[]): Le
   // A learner may be too busy to answer, so the membership says whether a copy is under way.
   const isCopying = ours.some(({ member }) => member?.hasLearners)
   const isShrinking = voters.length % 2 === 0 || voters.length > wantedVoterCount(ours)
-  // Another program is finishing its work. An archive must instead be complete within the usual grace.
-  const isInUse = isNeeded && !self.archiving && ours.some(({ phase }) => phase === 'stopping')
+  // A busy voter prolongs the voters' stop anyway. An archive must be complete within the usual grace.
+  const hasBusyVoter = runningVoters(ours).some(({ phase }) => phase === 'stopping')
+  const isInUse = isNeeded && hasBusyVoter && self.archiving === undefined
   const waitsLonger = isCopying || isShrinking || hasLongGrace || isInUse
   const limitMs = waitsLonger ? HANDOVER_MS_MAX : WAIT_MS_MAX
   if (closedMs >= limitMs) return 'outOfTime'

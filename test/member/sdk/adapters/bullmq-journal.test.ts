@@ -1,3 +1,5 @@
+// The memory that a program keeps for the entries of the queues' journal.
+
 import { expect, test } from 'vitest'
 import {
   COMPRESS_FROM_BYTES,
