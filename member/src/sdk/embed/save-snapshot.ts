@@ -51,6 +51,8 @@ const SNAPSHOT_VALIDATORS: Validators<SnapshotOptions> = {
   ...CALL_VALIDATORS,
 }
 
+/** A snapshot only reads, so it starts again when its connection is lost. */
+const ATTEMPTS_MAX = 3
 const EXISTS = 'exists: choose another path, or pass overwrite: true'
 
 interface Source {
@@ -92,16 +94,23 @@ async function save(
   const replaces = options.overwrite === true
   const problem = problemOf(path, replaces)
   if (problem !== undefined) throw pathError(path, problem)
-  const temporary = `${path}.${randomId()}.part`
-  const { bytes, digest } = await savePortableSnapshot({
-    fs: replaces ? new DiskFileSystem() : new NonReplacingFileSystem(),
-    path,
-    temporary,
-    replaces,
-    chunks: chunksOf(member.rpc, options),
-    onLeftover: (err) => member.warn({ err, file: temporary }, 'partial snapshot not deleted'),
-  })
-  return { path, bytes, digest }
+  for (let attempt = 1; ; attempt++) {
+    const temporary = `${path}.${randomId()}.part`
+    try {
+      const { bytes, digest } = await savePortableSnapshot({
+        fs: replaces ? new DiskFileSystem() : new NonReplacingFileSystem(),
+        path,
+        temporary,
+        replaces,
+        chunks: chunksOf(member.rpc, options),
+        onLeftover: (err) => member.warn({ err, file: temporary }, 'partial snapshot not deleted'),
+      })
+      return { path, bytes, digest }
+    } catch (error) {
+      const isLost = error instanceof RaftbaseError && error.code === 'OUTCOME_UNKNOWN'
+      if (!isLost || attempt === ATTEMPTS_MAX) throw error
+    }
+  }
 }
 
 function pathError(path: string, problem: string): RaftbaseError {
