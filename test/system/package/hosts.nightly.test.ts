@@ -10,6 +10,9 @@ import { DEADLINE_MS } from '../../support/eventually.ts'
 import { MARK_EXTERNAL, portsFor, Project, SERVED, TYPED_PROGRAM } from './project.ts'
 
 const SILENT = { status: 0, output: '' }
+/** cluster.mjs keeps n2 closed while it writes 80 MiB, which may last long enough for this warning. */
+const CLOSED_MEMBER_WARNING =
+  /^.*RaftbaseWarning: The member n2 .* has been unreachable for .*\n(.*--trace-warnings.*\n)?/
 
 const project = new Project({
   allowScripts: { bun: true, deno: true, esbuild: true },
@@ -128,7 +131,7 @@ describe.each([
   ])('runs %s', async (program, count) => {
     const quiet = { DO_NOT_TRACK: '1', DENO_NO_UPDATE_CHECK: '1' }
     const ran = await project.run([runtime, ...flags, program, ...(await portsFor(count))], quiet)
-    expect(ran).toEqual(SERVED)
+    expect({ ...ran, output: ran.output.replace(CLOSED_MEMBER_WARNING, '') }).toEqual(SERVED)
   })
 })
 
