@@ -28,7 +28,7 @@ import { decodeSnapshotResponse } from '../../wire/maintenance.gen.ts'
 
 /**
  * `timeoutMs` limits the wait for a majority, or with `isLocal` for the first bytes. It does not
- * limit the writing of the file. An interrupted transfer starts again, with a new timeout.
+ * limit the writing of the file. An interrupted transfer restarts up to twice, with a new timeout.
  */
 export interface SnapshotOptions extends CallOptions {
   /** An existing file is replaced only if this is true. */
