@@ -20,6 +20,7 @@ import { countTime, type QueueOptions, QueueTimeouts, silenceMsOf } from './queu
 import { isBlocked, isOpen, isRead, moveTo, type QueuedCall, type Route } from './queued-call.ts'
 import { type Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
 import type { UnfinishedWrites } from './unfinished-writes.ts'
+import type { Warn } from './warning-codes.ts'
 import type { WriteGate } from './write-gate.ts'
 
 /** A shipment has at most this many calls outside its batches. */
@@ -38,7 +39,7 @@ interface QueueParts {
   readonly aborts: AbortListeners
   readonly unfinished: UnfinishedWrites
   readonly newId: () => string
-  readonly warn: (key: string, message: string) => void
+  readonly warn: Warn
   readonly endOfTurn?: (send: () => void) => void
 }
 

@@ -6,6 +6,7 @@ import type { CallOptions } from './channel.ts'
 import { reworded } from './failures.ts'
 import { isBlocked, isRead, type QueuedCall } from './queued-call.ts'
 import { type Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
+import type { Warn } from './warning-codes.ts'
 
 /** Answers to other calls extend a call's timeout for at most this long. */
 export const BACKLOG_MS_MAX = 60_000
@@ -44,7 +45,7 @@ export function countTime(call: QueuedCall, nowMs: number): void {
 
 interface TimeoutHost {
   readonly timedOut: (call: QueuedCall, error: RaftbaseError) => void
-  readonly warn: (key: string, message: string) => void
+  readonly warn: Warn
 }
 
 export class QueueTimeouts {
@@ -132,7 +133,7 @@ export class QueueTimeouts {
     if (nowMs - this.#warnedAtMs < WARNING_PERIOD_MS) return
     this.#warnedAtMs = nowMs
     this.#host.warn(
-      `queue ${nowMs}`,
+      `queueTimeout/${nowMs}`,
       `Calls are timing out in this program's queue. The first error is: ${error.message}.`,
     )
   }

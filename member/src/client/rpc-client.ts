@@ -15,6 +15,7 @@ import type { Method } from './methods.ts'
 import { ReadLimiter } from './read-limiter.ts'
 import type { TimeObserver } from './time-observer.ts'
 import { UnfinishedWrites } from './unfinished-writes.ts'
+import type { Warn } from './warning-codes.ts'
 import { WatchCalls } from './watch-calls.ts'
 import { type WatchRetries, watchRetries } from './watch-retries.ts'
 import { WriteGate, type WriteHold } from './write-gate.ts'
@@ -56,8 +57,8 @@ export class RpcClient {
   readonly sharedLeases = new Map<number, SharedLease>()
   /** True from the program's call of `close` on. The channel stays open to release its locks. */
   isClosing = false
-  /** Reports a state that needs a person, once for each key. The library's clients replace it. */
-  warn: (key: string, message: string) => void = () => undefined
+  /** Reports a state that needs a person, without repeats. The library's clients replace it. */
+  warn: Warn = () => undefined
   /** A write of keys settles only after this, which gets the time that is left and never rejects. */
   afterWrite:
     | ((
@@ -178,7 +179,7 @@ export class RpcClient {
   async #reportGivenUp(count: number): Promise<void> {
     if (count === 0) return
     const message = `close() gave up on writes that did not complete in time (at most ${count}). They may not have been applied. Await a write to learn its outcome.`
-    this.warn('unfinished writes', message)
+    this.warn('abandonedWrites', message)
     // Node.js prints a warning in the next tick, and the program may exit right after `close`.
     const schedule = this.#dependencies.endOfTurn
     if (schedule !== undefined) await new Promise<void>((resolve) => schedule(resolve))

@@ -18,7 +18,7 @@ import { revokeOverNetwork } from './embed/process/exit-release.ts'
 import { INSTANCE, type InstanceOptions, readInstanceOption } from './instances/instance-options.ts'
 import { accountOf, LOGIN_VALIDATORS, type LoginOptions } from './login-options.ts'
 import { checkOptions, type Validators } from './options.ts'
-import { warner } from './warnings.ts'
+import { warner, warnProcess } from './warnings.ts'
 
 const GIVEN_LENGTH_MAX = 200
 
@@ -113,7 +113,7 @@ export function connect(options: ConnectOptions | DiscoveredOptions = {}): Conne
   const instance = readInstanceOption('connect', options.instance)
   const { rpc, access } =
     !hasEndpoints && hasDiscovery(options as DiscoveredOptions)
-      ? locatingChannel(readDiscovery(options), accountOf('connect', options), warner(undefined))
+      ? locatingChannel(readDiscovery(options), accountOf('connect', options), warnProcess)
       : dialEndpoints(options as ConnectOptions)
   const cluster = new ConnectedCluster(rpc, access)
   if (instance !== undefined) cluster.registration.start(instance)
@@ -154,9 +154,9 @@ export function warnOfUnusedTls(
 ): void {
   if (urls.some((url) => url.startsWith('https:'))) return
   if (Object.values(tls ?? {}).every((value) => value === undefined)) return
-  process.emitWarning(
+  warnProcess(
+    'ignoredSetting',
     `${call}: tls has no effect, because all endpoints use http: change them to https, or leave tls out`,
-    { type: 'RaftbaseWarning' },
   )
 }
 

@@ -2,6 +2,7 @@
 // call, neither can finish. It need not, so this is a warning (docs/decisions/storage.md#0078).
 
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { warnProcess } from './warnings.ts'
 
 /** Identifies a lock across all clients of this process. */
 export interface LockIdentity {
@@ -38,9 +39,9 @@ export function warnIfNested(lock: LockIdentity, subject: string): void {
   const scope = enclosingScope(lock)
   if (scope === undefined || scope.hasWarned) return
   scope.hasWarned = true
-  process.emitWarning(
+  warnProcess(
+    'nestedLock',
     `a call waits for ${subject} inside the callback that holds it, which can deadlock if the callback awaits that call: pass the callback's argument to the inner code instead of acquiring again`,
-    { type: 'RaftbaseWarning', code: 'RAFTBASE_NESTED_LOCK' },
   )
 }
 

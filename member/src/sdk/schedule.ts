@@ -263,7 +263,7 @@ export class Schedule {
     const message = `the schedule waits because its last tick, ${new Date(atMs).toISOString()}, is in the future: correct the clocks that are behind, or delete the key ${this.#key} if a clock was ahead`
     const details = { reason: 'clockSkew', aheadMs: atMs - nowMs }
     const { onError } = this.#definition.options
-    if (onError === undefined) this.#rpc.warn(`${this.#key} ${atMs}`, message)
+    if (onError === undefined) this.#rpc.warn(`clockSkew/${this.#key} ${atMs}`, message)
     else onError(new RaftbaseError('NOT_READY', message, { details }), undefined)
   }
 }

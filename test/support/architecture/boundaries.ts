@@ -265,6 +265,7 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       LIB,
       { path: 'member/src/sdk/index.ts', typesOnly: true },
       { path: 'member/src/sdk/options.ts', typesOnly: true },
+      { path: 'member/src/client/warning-codes.ts', typesOnly: true },
       member('sdk/warnings.ts'),
       member('sdk/adapters/adapter-options.ts'),
       member('sdk/adapters/cluster-handle.ts'),

@@ -7,12 +7,9 @@ import { type ErrorCode, hasCode, RaftbaseError } from '../../../../lib/errors.t
 import type { CallOptions } from '../../client/channel.ts'
 import { isTransient } from '../../client/failures.ts'
 import { isBacklog, type QueueOptions, SILENCE_MS } from '../../client/queue-timeouts.ts'
-import {
-  ADAPTER_TIMEOUT_MS,
-  type AdapterLogger,
-  type AdapterOptions,
-  type ClusterSource,
-} from './adapter-options.ts'
+import { WARNING_CODES, type WarningKind } from '../../client/warning-codes.ts'
+import { warnProcess } from '../warnings.ts'
+import { ADAPTER_TIMEOUT_MS, type AdapterOptions, type ClusterSource } from './adapter-options.ts'
 import { ClusterHandle } from './cluster-handle.ts'
 import { type Access, OperationOrder } from './operation-order.ts'
 
@@ -181,33 +178,34 @@ export class CircuitBreaker {
   #reportOutage(err: RaftbaseError): void {
     if (this.#isOutageReported) return
     this.#isOutageReported = true
-    this.#log('warn', `the cluster is unavailable, so ${this.#options.consequence}`, err)
+    this.#log('adapterOutage', `the cluster is unavailable, so ${this.#options.consequence}`, err)
   }
 
   #reportRecovery(): void {
     if (!this.#isOutageReported) return
     this.#isOutageReported = false
-    this.#log('info', 'the cluster is available again')
+    this.#log('recovery', 'the cluster is available again')
   }
 
   #reportFailure(err: RaftbaseError): void {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - (this.#reportedAtMs.get(err.code) ?? -Infinity) < REPORT_PERIOD_MS) return
     this.#reportedAtMs.set(err.code, nowMs)
-    this.#log('warn', 'a call to the cluster failed', err)
+    this.#log('adapterFailure', 'a call to the cluster failed', err)
   }
 
-  #log(level: keyof AdapterLogger, message: string, err?: RaftbaseError): void {
+  #log(kind: WarningKind | 'recovery', message: string, err?: RaftbaseError): void {
     const { adapter, logger, isQuietOnClose = false } = this.#options
     if (isQuietOnClose && this.handle.isClosing && isOutage(err)) return
     try {
-      if (logger !== undefined) return logger[level]({ adapter, ...(err && { err }) }, message)
+      if (kind === 'recovery') return logger?.info({ adapter }, message)
+      if (logger !== undefined)
+        return logger.warn({ code: WARNING_CODES[kind], adapter, err }, message)
     } catch {
       // The logger's error would end the program, so the warning below takes its place.
     }
-    if (err === undefined) return
-    const detail = `${err.code}: ${err.message}`
-    process.emitWarning(`${adapter}: ${message}`, { type: 'RaftbaseWarning', detail })
+    if (kind === 'recovery' || err === undefined) return
+    warnProcess(kind, `${adapter}: ${message}`, `${err.code}: ${err.message}`)
   }
 }
 

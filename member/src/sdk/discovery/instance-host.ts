@@ -7,6 +7,7 @@ import { RaftbaseError } from '../../../../lib/errors.ts'
 import { randomId, systemPrng } from '../../../../lib/prng.ts'
 import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
 import { createLogger, type Logger } from '../../../../lib/telemetry/logger.ts'
+import type { Warn, WarningKey } from '../../client/warning-codes.ts'
 import type { ArchiveChoice } from '../../config/archive-variables.ts'
 import type { OpenedArchive } from '../../server/archive/embedded/open-archive.ts'
 import { findStore, refuseEtcdData } from '../../server/boot/etcd-data.ts'
@@ -50,7 +51,7 @@ export interface InstanceSettings extends Discovery, Seating {
 export type FromHost =
   | { readonly type: 'route'; readonly route: Route; readonly seat: OwnSeat | undefined }
   | { readonly type: 'responses'; readonly batch: readonly unknown[] }
-  | { readonly type: 'warning'; readonly message: string }
+  | { readonly type: 'warning'; readonly key: WarningKey; readonly message: string }
   | { readonly type: 'log'; readonly line: string }
 
 const STANDBY_RETRY_MS = 200
@@ -85,7 +86,7 @@ export class InstanceHost {
   readonly #common
   readonly #problems: ProblemLog
   readonly #probes: InstanceProbes
-  readonly #warn = (message: string): void => this.#send({ type: 'warning', message })
+  readonly #warn: Warn = (key, message) => this.#send({ type: 'warning', key, message })
 
   constructor(settings: InstanceSettings, send: (message: FromHost) => void) {
     const { host, basePort, tls, names, logLevel: level } = settings
@@ -105,15 +106,15 @@ export class InstanceHost {
       log: this.#log,
       clock: systemClock,
       timers: systemTimers,
-      warn: (_kind: string, message: string) => send({ type: 'warning', message }),
+      warn: this.#warn,
       onRoute: (route: Route) => this.#sendRoute(route),
     }
     this.#problems = new ProblemLog(this.#common)
     this.#probes = new InstanceProbes({
-      addresses: probeAddresses(settings, this.#warn),
+      addresses: probeAddresses(settings, (message) => this.#warn('ignoredSetting', message)),
       agent: () => this.#agent,
       log: this.#log,
-      warn: (message) => this.#warn(withoutFlags(message)),
+      warn: (message) => this.#warn('portInUse', withoutFlags(message)),
     })
   }
 
@@ -136,7 +137,7 @@ export class InstanceHost {
   }
 
   async run(): Promise<void> {
-    if (this.#settings.hasGuessableSecret) this.#warn(GUESSABLE_SECRET)
+    if (this.#settings.hasGuessableSecret) this.#warn('guessableSecret', GUESSABLE_SECRET)
     try {
       await this.#serve()
     } finally {
@@ -207,12 +208,12 @@ export class InstanceHost {
     const answer = await this.#common.network.ask(this.#localAddress, undefined)
     if (!('kind' in answer) || ['NOT_READY', 'ECONNREFUSED'].includes(answer.detail)) return
     const message = `another program uses ${this.#ports}, so this instance cannot vote: stop it, or give all instances another RAFTBASE_BASE_PORT`
-    this.#warn(message)
+    this.#warn('portInUse', message)
   }
 
   async #runAgents(): Promise<void> {
     refuseOtherLayouts(this.#dataDir)
-    checkMisplaced(this.#dataDir, this.#warn)
+    checkMisplaced(this.#dataDir, (message) => this.#warn('unusedData', message))
     if (this.#settings.archive !== undefined) {
       const { openArchive } = await import('../../server/archive/embedded/open-archive.ts')
       const context = { ...this.#common, dataDir: this.#dataDir }

@@ -4,6 +4,7 @@
 import type { Worker } from 'node:worker_threads'
 import { pause, systemClock, systemTimers, type TimerHandle } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Warn } from '../../client/warning-codes.ts'
 import { HANDOVER_MS_MAX } from '../../server/discovery/leaving.ts'
 import type { Phase, StopCause } from '../../server/discovery/report.ts'
 import { startThread } from '../../server/start-thread.ts'
@@ -81,7 +82,7 @@ export class InstanceThread {
   async #end(): Promise<void> {
     this.#enter('closed', 'close')
     this.#restart?.cancel()
-    const warn = (message: string): void => this.#listener.message({ type: 'warning', message })
+    const warn: Warn = (key, message) => this.#listener.message({ type: 'warning', key, message })
     while (this.#keepsWaiting(warn)) {
       await pause(systemTimers, CLOSE_POLL_MS, this.#exited.signal)
       // The warning has been printed by now, so the program may exit.
@@ -93,7 +94,7 @@ export class InstanceThread {
   }
 
   /** This reads only shared memory, so it also works while the process exits. */
-  #keepsWaiting(warn: (message: string) => void): boolean {
+  #keepsWaiting(warn: Warn): boolean {
     if (this.#worker === undefined) return false
     const nowMs = systemClock.monotonicMs()
     const count = Atomics.load(this.#data.lastCopyBeats, 0)
@@ -102,7 +103,7 @@ export class InstanceThread {
     const { atMs = this.#closedAtMs } = this.#lastBeat
     if (!this.#isLingering && atMs - this.#closedAtMs >= LINGERING_MS) {
       this.#isLingering = true
-      warn(LINGERING)
+      warn('lastCopy', LINGERING)
     }
     return nowMs - atMs < CLOSE_MS_MAX
   }

@@ -7,16 +7,16 @@ import { createLogger } from '../../../../lib/telemetry/logger.ts'
 import { type ArchiveChoice, archiveVariables } from '../../config/archive-variables.ts'
 import { PORT_OFFSETS } from '../../server/discovery/addresses.ts'
 import { withEnvironment } from '../embed/environment.ts'
-import { guarded, logLine, type MemberLogger } from '../embed/logger.ts'
+import { guarded, type MemberLogger } from '../embed/logger.ts'
 import { configOf } from '../embed/member-settings.ts'
 import { lostSignalWarning } from '../embed/process/launchers.ts'
 import type { MemberOptions } from '../embed/start-member.ts'
-import { warnOfLine } from '../embed/unmanaged/log-warnings.ts'
+import { logLine, warnOfLine } from '../embed/unmanaged/log-warnings.ts'
 import { accountOf } from '../login-options.ts'
 import { OpenedClient } from '../open/client.ts'
 import { checkOptions } from '../options.ts'
 import { unlessAborted } from '../signals.ts'
-import { warner } from '../warnings.ts'
+import { warner, warningsTo } from '../warnings.ts'
 import type { InstanceSettings } from './instance-host.ts'
 import { InstanceThread } from './instance-thread.ts'
 import { refuseReplaced } from './member-config.ts'
@@ -51,9 +51,9 @@ export async function openDiscovered(
   if (!seating.votes) {
     if (config.listenMetrics.length > 0 || seating.listenMetrics?.length) {
       const message = `with ${VARIABLES.vote}=false, this program opens no port, so listenMetricsUrls has no effect: remove one of the two`
-      warner(logger)('noProbes', message)
+      warner(logger)('ignoredSetting', message)
     }
-    const channel = locatingChannel(discovery, account, warner(logger))
+    const channel = locatingChannel(discovery, account, warningsTo(logger))
     channel.start()
     return whenServed(new OpenedClient(channel.rpc, channel.access, { logger }), channel, signal)
   }
@@ -120,7 +120,7 @@ class Instance extends OpenedClient {
             else logLine(this.#log, message.line)
           }
           // The thread decides how often a warning may be repeated.
-          if (message.type === 'warning') warner(logger)('', message.message)
+          if (message.type === 'warning') warningsTo(logger)(message.key, message.message)
           if (message.type !== 'route') return
           isOpen ||= message.route.isOpen
           channel.follow(message.route, message.seat)
@@ -130,7 +130,7 @@ class Instance extends OpenedClient {
         failed: (error) => {
           if (!isOpen) return refused.reject(error)
           const text = `discovery has failed in this instance, and keeps restarting until you remove the cause: ${error.message}`
-          warnOnce(error.message, text)
+          warnOnce(`discoveryFailed/${error.message}`, text)
         },
         signalled: () => {
           // The program's handler has no cluster to close yet.

@@ -7,13 +7,13 @@ import { variable } from '../../../../lib/config/config.ts'
 import { suggest } from '../../../../lib/config/suggest.ts'
 import { parseBoolean, unwrap } from '../../../../lib/config/typed-text.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Warn } from '../../client/warning-codes.ts'
 import { hasMemberData } from '../../server/boot/etcd-data.ts'
 import { ARCHIVE_SETTINGS } from '../../config/archive-variables.ts'
 import { isForeignVariable } from '../../config/foreign-variables.ts'
 import { parseDataDir } from '../../config/setting-values.ts'
 import { ENVIRONMENT_PREFIX } from '../../config/settings.ts'
 import { belongsToCluster } from '../../server/discovery/volume.ts'
-import type { Warn } from '../warnings.ts'
 import { camelCase } from './setting-names.ts'
 import { EMBEDDED_SETTINGS, rowOf } from './setting-types.ts'
 import type { MemberSettings } from './settings.gen.ts'
@@ -70,7 +70,8 @@ export function warnOfVariables(
   for (const field of Object.keys(process.env).toSorted()) {
     if (!field.startsWith(ENVIRONMENT_PREFIX) || alsoRead.includes(field)) continue
     const advice = readVariable(field) === '' ? undefined : adviceOn(field, { ...options })
-    if (advice !== undefined) warn(field, `${field} has no effect, because ${advice}`)
+    if (advice !== undefined)
+      warn(`ignoredSetting/${field}`, `${field} has no effect, because ${advice}`)
   }
 }
 
@@ -116,12 +117,12 @@ function chooseDataDir(given: string, fallback: string, warn: Warn): string {
   const hasOtherData = resolve(given) !== fallback && isInUse(fallback)
   if (hasOtherData && parsed.ok && isInUse(parsed.value)) {
     warn(
-      field,
+      'unusedData',
       `This program uses the data in ${field}, and not the other data in ${fallback}. Delete that directory and keep it out of images (.dockerignore), or unset the variable to use it.`,
     )
   } else if (hasOtherData) {
     warn(
-      field,
+      `ignoredSetting/${field}`,
       `${field} has no effect, because this program already has data in ${fallback}. Stop the program and move that directory's contents to ${resolve(given)}, or delete them if you do not need them.`,
     )
     return fallback

@@ -1,6 +1,7 @@
 // The logger that a program gives its member, and the guard that keeps its errors from the member.
 
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import { WARNING_CODES, type WarningCode } from '../../client/warning-codes.ts'
 
 /** A structured logger, such as pino. */
 export interface MemberLogger {
@@ -10,7 +11,6 @@ export interface MemberLogger {
   error(fields: object, message: string): void
 }
 
-/** More severe levels are logged with `error`. */
 const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 
 export function mustLog(logger: MemberLogger): void {
@@ -21,14 +21,16 @@ export function mustLog(logger: MemberLogger): void {
   })
 }
 
-/** Forwards a JSON log line from the member's thread to the logger. */
-export function logLine(logger: MemberLogger, line: string): void {
-  const { level, msg, ...fields } = JSON.parse(line) as Record<string, unknown>
-  logger[LOG_METHODS.find((name) => name === level) ?? 'error'](fields, String(msg))
+/** A logger whose warnings need a code. */
+export interface CodedLogger extends MemberLogger {
+  warn(
+    fields: { readonly code: WarningCode; readonly [name: string]: unknown },
+    message: string,
+  ): void
 }
 
 /** Returns a logger that never throws. */
-export function guarded(logger: Partial<MemberLogger> | undefined): MemberLogger {
+export function guarded(logger: Partial<MemberLogger> | undefined): CodedLogger {
   let unreportedCount = 0
   const at = (method: keyof MemberLogger) => (fields: object, message: string) => {
     try {
@@ -36,7 +38,10 @@ export function guarded(logger: Partial<MemberLogger> | undefined): MemberLogger
       if (unreportedCount === 0) return
       const droppedCount = unreportedCount
       unreportedCount = 0
-      logger?.warn?.({ droppedCount }, 'log lines were dropped: the logger threw an error')
+      logger?.warn?.(
+        { code: WARNING_CODES.notice, droppedCount },
+        'log lines were dropped: the logger threw an error',
+      )
     } catch {
       // The error would end the program and its member. The next line reports the gap.
       unreportedCount++

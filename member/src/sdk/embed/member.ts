@@ -12,6 +12,7 @@ import { BACKLOG_MS_MAX } from '../../client/queue-timeouts.ts'
 import { Cluster } from '../cluster.ts'
 import type { Credentials } from '../../client/credentials.ts'
 import { type Account, withLogin } from '../../client/login.ts'
+import { type Warn, WARNING_CODES } from '../../client/warning-codes.ts'
 import {
   Machine,
   type MachineHost,
@@ -24,9 +25,8 @@ import { CallTimeout } from '../call-timeout.ts'
 import { idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
 import { CALL_VALIDATORS, checkOptions } from '../options.ts'
 import { runUntraced } from '../tracing/calls.ts'
-import type { Warn } from '../warnings.ts'
 import { warner } from '../warnings.ts'
-import { guarded, logLine, type MemberLogger } from './logger.ts'
+import { guarded, type CodedLogger, type MemberLogger } from './logger.ts'
 import { type ManagedMachines, managedHost } from './managed/machine-registry.ts'
 import { followThread } from './member-thread.ts'
 import { MissingMachines } from './missing-machines.ts'
@@ -36,6 +36,7 @@ import { revokeOverNetwork } from './process/exit-release.ts'
 import type { Revocation } from './process/revocation.ts'
 import { type SavedSnapshot, saveSnapshot, type SnapshotOptions } from './save-snapshot.ts'
 import { deserializeError } from './serialized-error.ts'
+import { logLine } from './unmanaged/log-warnings.ts'
 
 /** The events of `member.events`, with their arguments. */
 export interface MemberEvents {
@@ -78,7 +79,7 @@ export class EmbeddedMember extends Cluster {
   readonly #channel: PortChannel
   readonly #rpc: RpcClient
   readonly #host: Host
-  readonly #log: MemberLogger
+  readonly #log: CodedLogger
   readonly #missingMachines: MissingMachines
   readonly #starting = Promise.withResolvers<void>()
   readonly #closing = Promise.withResolvers<void>()
@@ -108,7 +109,7 @@ export class EmbeddedMember extends Cluster {
       isInterested: () =>
         options.logger !== undefined || this.events.listenerCount('machineMissing') > 0,
       missing: (machine) => {
-        this.#log.warn({ machine }, MACHINE_MISSING)
+        this.#log.warn({ code: WARNING_CODES.machineMissing, machine }, MACHINE_MISSING)
         this.events.emit('machineMissing', machine)
       },
       scanFailed: (err) => this.#log.debug({ err }, 'machines could not be listed'),
@@ -167,7 +168,8 @@ export class EmbeddedMember extends Cluster {
    * const { bytes, digest } = await member.saveSnapshot('./backup.snapshot', { overwrite: true })
    */
   saveSnapshot(path: string, options: SnapshotOptions = {}): Promise<SavedSnapshot> {
-    const warn = (fields: object, message: string): void => this.#log.warn(fields, message)
+    const warn = (fields: object, message: string): void =>
+      this.#log.warn({ code: WARNING_CODES.notice, ...fields }, message)
     return saveSnapshot({ rpc: this.#rpc, warn }, path, options)
   }
 
@@ -260,7 +262,8 @@ export class EmbeddedMember extends Cluster {
         const timeoutMs = Math.min(LEAVE_STEP_MS, timeout.leftMs / 2)
         // The transfer only spares the others an election.
         await moveLeader(rpc, move, new CallTimeout(rpc, { ...options, timeoutMs })).catch(
-          (err: unknown) => this.#log.warn({ err }, 'leadership transfer failed'),
+          (err: unknown) =>
+            this.#log.warn({ code: WARNING_CODES.notice, err }, 'leadership transfer failed'),
         )
       }
       await removeById(rpc, id, timeout)
@@ -345,7 +348,7 @@ export class EmbeddedMember extends Cluster {
     this.#channel.close(error)
     void this.registration.close()
     this.#starting.reject(error)
-    if (this.#hasStarted) this.#host.warn?.('failed', describeFailure(this.name, error))
+    if (this.#hasStarted) this.#host.warn?.('memberFailed', describeFailure(this.name, error))
     // A member whose disk hangs never finishes stopping.
     if (error instanceof RaftbaseError && 'stalledMs' in error.details) this.#closing.reject(error)
     this.#endReadiness()

@@ -7,6 +7,7 @@ import type { ApplicationReport } from '../../../../lib/contracts/application.ts
 import type { NodeInfo, NodeStatus } from '../../store/node/types.ts'
 import type { Status } from '../../net/grpc/status.ts'
 import type { Account } from '../../client/login.ts'
+import type { WarningKey } from '../../client/warning-codes.ts'
 import type { Revocation } from './process/revocation.ts'
 
 /** A member's thread, or something that emits the same events and takes the same messages. */
@@ -81,7 +82,7 @@ export type FromMember =
       readonly message: Uint8Array | undefined
     }
   | { readonly type: 'log'; readonly line: string }
-  | { readonly type: 'warning'; readonly key: string; readonly message: string }
+  | { readonly type: 'warning'; readonly key: WarningKey; readonly message: string }
   | { readonly type: 'state'; readonly state: MemberState }
   | { readonly type: 'started' }
   | { readonly type: 'refused' | 'failed'; readonly error: SerializedError }

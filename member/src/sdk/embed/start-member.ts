@@ -8,7 +8,7 @@ import { accountOf, type LoginOptions } from '../login-options.ts'
 import { CALL_VALIDATORS, checkArgument, FLAG } from '../options.ts'
 import { type ArchiveChoice, archiveVariables } from '../../config/archive-variables.ts'
 import type { MemberConfig } from '../../config/config.ts'
-import { warner } from '../warnings.ts'
+import { warner, warningsTo } from '../warnings.ts'
 import {
   expectsPeers,
   warnOfNewStore,
@@ -123,7 +123,8 @@ export async function start(
   const host = {
     isShared: opening?.isShared === true,
     archive: opening?.archive,
-    warn,
+    // The member's thread decides when a warning is repeated.
+    warn: warningsTo(log),
     logger: log,
     account,
     joinAccount,

@@ -8,12 +8,14 @@ import { createLogger, LogLevels } from '../../../../lib/telemetry/logger.ts'
 import type { LogLevel } from '../../../../lib/telemetry/log-level.ts'
 import { type Account, withLogin } from '../../client/login.ts'
 import { RpcClient, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
+import type { Warn } from '../../client/warning-codes.ts'
 import type { ArchiveChoice } from '../../config/archive-variables.ts'
 import type { LoneArchive } from '../../server/archive/embedded/lone-archive.ts'
 import type { MemberConfig } from '../../config/config.ts'
 import { type RunningMember, startMember } from '../../server/boot/server.ts'
 import { serveExpiry, type TestThreadData } from '../testing/expiry-port.ts'
 import { OffsetClock } from '../testing/real-time.ts'
+import { withoutRepeats } from '../warnings.ts'
 import { type ManagedThreadData, openThreadParts } from './managed/thread-parts.ts'
 import { Outbox } from './outbox.ts'
 import { PortCalls } from './port-calls.ts'
@@ -51,11 +53,12 @@ const { archive, archiveFinished } = workerData as ThreadData
 const outbox = new Outbox<FromMember>(port)
 const stopping = new AbortController()
 const levels = new LogLevels()
-const warn = (key: string, message: string): void => outbox.send({ type: 'warning', key, message })
+const warn: Warn = (key, message) => outbox.send({ type: 'warning', key, message })
+const warnWithoutRepeats = withoutRepeats(warn)
 const onlyWarns = unmanaged !== undefined && logLevel === 'silent'
 const destination = {
   write: (line: string) =>
-    onlyWarns ? warnOfLine(line, warn) : outbox.send({ type: 'log', line }),
+    onlyWarns ? warnOfLine(line, warnWithoutRepeats) : outbox.send({ type: 'log', line }),
 }
 const log = createLogger({
   level: onlyWarns ? 'warn' : logLevel,

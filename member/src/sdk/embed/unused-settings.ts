@@ -11,7 +11,7 @@ export function warnOfUnusedSettings(
   { tls, listenPeer, listenClient }: MemberConfig,
   logger: MemberLogger | undefined,
 ): void {
-  const warn = (message: string): void => warner(logger)(message, message)
+  const warn = (message: string): void => warner(logger)('ignoredSetting', message)
   if (settings.autoCompactionMode !== undefined && settings.autoCompactionRetention === undefined) {
     warn('autoCompactionMode has no effect without autoCompactionRetention')
   }

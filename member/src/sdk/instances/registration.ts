@@ -12,6 +12,7 @@ import { Lease } from '../lock-lease.ts'
 import type { Loss } from '../lock-loss.ts'
 import { BOOTSTRAP_WAIT_MS, RETRY_MS, shouldKeepWaiting, TTL_SECONDS } from '../locks.ts'
 import { unlessAborted } from '../signals.ts'
+import { warnProcess } from '../warnings.ts'
 import { defaultAddress } from './default-address.ts'
 import type { InstanceOptions } from './instance-options.ts'
 import { Wakeup } from './wakeup.ts'
@@ -322,8 +323,8 @@ function warnOfRefusal(error: unknown): void {
     ? `grant its user the prefix ${INSTANCE_PREFIX}, or pass instance: false`
     : 'it keeps trying'
   const cause = error instanceof Error ? error.message : String(error)
-  process.emitWarning(`this program could not register as an instance (${cause}): ${remedy}`, {
-    type: 'RaftbaseWarning',
-    code: 'RAFTBASE_NOT_REGISTERED',
-  })
+  warnProcess(
+    'notRegistered',
+    `this program could not register as an instance (${cause}): ${remedy}`,
+  )
 }

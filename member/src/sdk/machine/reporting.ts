@@ -2,9 +2,16 @@
 // program's logger, or else become process warnings.
 
 import { inspect } from 'node:util'
+import { WARNING_CODES, type WarningCode } from '../../client/warning-codes.ts'
+import { repeatDetector, warnProcess } from '../warnings.ts'
 import type { MachineHost } from './machine.ts'
 
-type Fields = { readonly err: unknown; readonly machine: string; readonly timer?: string }
+type Fields = {
+  readonly code: WarningCode
+  readonly err: unknown
+  readonly machine: string
+  readonly timer?: string
+}
 
 /** Its methods must not throw. */
 export interface FailureLog {
@@ -13,22 +20,23 @@ export interface FailureLog {
 }
 
 export function reportingTo(log: FailureLog, machine: string): MachineHost {
+  const code = WARNING_CODES.machineError
   return {
-    onSnapshotFailure: (err) => log.warn({ err, machine }, 'snapshot of a machine failed'),
-    onTimerFailure: (err, timer) => log.error({ err, machine, timer }, 'command of a timer failed'),
+    onSnapshotFailure: (err) => log.warn({ code, err, machine }, 'snapshot of a machine failed'),
+    onTimerFailure: (err, timer) =>
+      log.error({ code, err, machine, timer }, 'command of a timer failed'),
   }
 }
 
-/** Returns a log that emits process warnings, and omits an error that repeats the previous one. */
+/** Returns a log that emits process warnings, and omits an error that repeats a recent one. */
 export function processWarnings(): FailureLog {
-  let lastDetail: string | undefined
+  const isRepeat = repeatDetector()
   const warn = ({ err, machine, timer }: Fields, message: string): void => {
     const detail = inspect(err)
-    if (detail === lastDetail) return
-    lastDetail = detail
+    if (isRepeat(detail)) return
     const subject =
       timer === undefined ? `machine ${machine}` : `machine ${machine}, timer ${timer}`
-    process.emitWarning(`${message} (${subject})`, { type: 'RaftbaseWarning', detail })
+    warnProcess('machineError', `${message} (${subject})`, detail)
   }
   return { warn, error: warn }
 }

@@ -219,7 +219,7 @@ export class Follower {
     if (isTransient(error)) return
     if (this.#doubtsCleared === 0) return this.close(error)
     const message = `${this.#name} keeps its old values until this is resolved: ${(error as Error).message}`
-    this.#rpc.warn(message, message)
+    this.#rpc.warn(`staleMirror/${message}`, message)
   }
 
   #enter(state: State): void {

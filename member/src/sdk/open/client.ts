@@ -4,6 +4,7 @@
 import type { EventEmitter } from 'node:events'
 import type { RpcClient } from '../../client/rpc-client.ts'
 import type { Access } from '../../client/dial.ts'
+import { WARNING_CODES } from '../../client/warning-codes.ts'
 import { ConnectedCluster, processName } from '../connect.ts'
 import { guarded, type MemberLogger } from '../embed/logger.ts'
 import { warner } from '../warnings.ts'
@@ -58,7 +59,8 @@ export class OpenedClient extends ConnectedCluster {
 
   saveSnapshot(path: string, options: SnapshotOptions = {}): Promise<SavedSnapshot> {
     const log = guarded(this.#host.logger)
-    const warn = (fields: object, message: string): void => log.warn(fields, message)
+    const warn = (fields: object, message: string): void =>
+      log.warn({ code: WARNING_CODES.notice, ...fields }, message)
     return saveSnapshot({ rpc: this.#rpc, warn }, path, options)
   }
 

@@ -14,6 +14,7 @@ import type { Access } from '../../client/dial.ts'
 import { Http2Channel } from '../../client/http2-channel.ts'
 import { type Account, withLogin } from '../../client/login.ts'
 import { RotatingLogin } from '../../client/rotating-login.ts'
+import { WARNING_CODES } from '../../client/warning-codes.ts'
 import { TlsHolder } from '../../net/tls/holder.ts'
 import type { MemberLogger } from '../embed/logger.ts'
 import { listMembers } from '../membership.ts'
@@ -127,7 +128,7 @@ export class ClusterLink implements Access {
       if (failure === undefined) break
       this.problem = `the cluster cannot be reached: ${failure.message}`
       if (this.problem !== logged && systemClock.monotonicMs() >= quietUntilMs) {
-        this.#log.warn({ err: failure }, 'waiting for the cluster')
+        this.#log.warn({ code: WARNING_CODES.noCluster, err: failure }, 'waiting for the cluster')
         logged = this.problem
       }
       await this.rpc.pause(RETRY_MS, signal)
@@ -175,7 +176,10 @@ export class ClusterLink implements Access {
       if (account !== undefined) this.#login?.offer(account)
       this.#log.info({ user: account?.name }, 'new credentials read')
     } catch (err) {
-      this.#log.warn({ err }, 'new credentials cannot be used, keeping the previous ones')
+      this.#log.warn(
+        { code: WARNING_CODES.badCertificate, err },
+        'new credentials cannot be used, keeping the previous ones',
+      )
     }
   }
 }

@@ -133,7 +133,7 @@ async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedClust
     const archive = chooseArchive(location)
     if (archive !== undefined && isConfigured) {
       const message = `${archive.field} has no effect in a pod of a RaftCluster or under raftbase dev: set spec.archive in the RaftCluster instead.`
-      warner(logger)('archive', message)
+      warner(logger)('ignoredSetting', message)
     }
     if (hasDiscovery(discovery) && !isConfigured) {
       return openDiscovered(discovery, { ...memberOptions, tls }, archive)
@@ -141,7 +141,7 @@ async function open(options: Omit<OpenOptions, 'instance'>): Promise<OpenedClust
     const unused = Object.keys(defined(discovery)).join(', ')
     if (unused !== '' && !isConfigured) {
       const message = `this instance does not use discovery, so these options have no effect: ${unused}. Set discover or RAFTBASE_DISCOVER, or remove them.`
-      warner(logger)('discovery', message)
+      warner(logger)('ignoredSetting', message)
     }
     if (!hasDiscovery(discovery)) checkArgument('openCluster', 'tls', tls, NEEDS_ENDPOINTS)
     return isClientInstance()

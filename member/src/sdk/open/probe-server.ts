@@ -18,6 +18,7 @@ import { listenHost } from '../../../../lib/net/listen.ts'
 import { parseTarget } from '../../../../lib/net/request-target.ts'
 import { type SimpleRequest, simpleServer } from '../../../../lib/net/simple-server.ts'
 import { TIMEOUT_MS } from '../../client/rpc-client.ts'
+import { WARNING_CODES } from '../../client/warning-codes.ts'
 import type { Application } from '../../server/rest/application.ts'
 import { type BufferedResponse, problemResponse, textResponse } from '../../server/rest/errors.ts'
 import type { MemberLogger } from '../embed/logger.ts'
@@ -62,7 +63,9 @@ export async function serveProbes(options: ProbeOptions): Promise<Server | undef
       : `the probes of this instance cannot listen on port ${port}: ${(cause as Error).message}`
     throw new RaftbaseError(isTaken ? 'ADDRESS_IN_USE' : 'CONFIG_INVALID', message, { cause })
   }
-  return server.on('error', (err) => options.log.warn({ err }, 'probe connection not accepted'))
+  return server.on('error', (err) =>
+    options.log.warn({ code: WARNING_CODES.notice, err }, 'probe connection not accepted'),
+  )
 }
 
 function respondTo({ method, path }: SimpleRequest, status: ClientStatus): BufferedResponse {

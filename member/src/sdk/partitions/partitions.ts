@@ -18,6 +18,7 @@ import {
   type Validators,
 } from '../options.ts'
 import { runUntraced } from '../tracing/calls.ts'
+import { repeatDetector, warnProcess } from '../warnings.ts'
 import { COUNT, partitionOf } from './balance.ts'
 import { Participant } from './participant.ts'
 import type { HeldPartition } from './runs.ts'
@@ -179,19 +180,14 @@ export class PartitionSets {
   }
 }
 
-/** The warnings omit an error that repeats the previous one, as it may in every partition. */
+/** The warnings omit an error that repeats a recent one, as it may in every partition. */
 function reporterOf(name: string, onError: PartitionsOptions['onError']) {
-  let last: string | undefined
+  const isRepeat = repeatDetector()
   const warn = (error: unknown, partition: number | undefined): void => {
     const detail = inspect(error)
-    if (detail === last) return
-    last = detail
+    if (isRepeat(detail)) return
     const subject = partition === undefined ? 'the partitions' : `partition ${partition} of`
-    process.emitWarning(`an error occurred in ${subject} ${JSON.stringify(name)}`, {
-      type: 'RaftbaseWarning',
-      code: 'RAFTBASE_PARTITION_ERROR',
-      detail,
-    })
+    warnProcess('partitionError', `an error occurred in ${subject} ${JSON.stringify(name)}`, detail)
   }
   return (error: unknown, partition: number | undefined): void => {
     try {

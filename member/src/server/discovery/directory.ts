@@ -5,6 +5,7 @@
 import { join } from 'node:path'
 import { recoveredClusterIdOf } from '../../../../lib/contracts/identity.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
+import type { Warn } from '../../client/warning-codes.ts'
 import { hostOf, isLoopback } from '../../config/address.ts'
 import type { Identity } from '../../store/node/identity.ts'
 import { LockedDirectory } from '../../store/node/start/data-directory.ts'
@@ -30,7 +31,6 @@ import {
   writeChecked,
 } from '../../store/wal/metadata.ts'
 import { namesIn } from '../../store/wal/snapshot-file.ts'
-import type { Warn } from './problems.ts'
 import type { Founding } from './report.ts'
 import { readRestoreNote, removeRestoreNote, type RestoreNote } from './restore-note.ts'
 

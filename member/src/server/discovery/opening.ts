@@ -2,7 +2,8 @@
 // another, perhaps without a signal. So where voters keep no disks, a new instance opens only when
 // the cluster would survive that. The leader knows this best, and seats.ts has its side.
 
-import type { Problem, Warn } from './problems.ts'
+import type { Warn } from '../../client/warning-codes.ts'
+import type { Problem } from './problems.ts'
 import { type Report, runningVoters, stayingVoters, votersOf } from './report.ts'
 
 /** A platform that stops an instance as soon as another is ready has done so within this time. */

@@ -4,6 +4,7 @@
 import { DOCS_URL } from '../../../../lib/addresses.ts'
 import type { Clock } from '../../../../lib/clock.ts'
 import { quorumOf } from '../../../../lib/health.ts'
+import { type Warn, WARNING_REPEAT_MS, type WarningKey } from '../../client/warning-codes.ts'
 import { PORT_OFFSETS, splitAddress } from './addresses.ts'
 import type { Hold } from './admission.ts'
 import { type CreatePolicy, neededToCreate } from './decide.ts'
@@ -29,14 +30,10 @@ const OUTAGE_MS = 10_000
 const LASTING_MS = 2 * SILENT_MS
 /** Name servers list a stopped instance for about half this time. */
 const STALE_MS = 60_000
-/** A state that returns sooner than this is not reported again. */
-const REPEAT_MS = 600_000
 const NAMED_MAX = 5
 
-export type Warn = (kind: string, message: string) => void
-
 export interface Problem {
-  readonly kind: string
+  readonly kind: WarningKey
   readonly afterMs: number
   readonly message: string
 }
@@ -230,7 +227,7 @@ function some(items: readonly string[]): string {
   return items.slice(0, NAMED_MAX).join(', ') + more
 }
 
-/** Warns of each problem once, when it has lasted long enough. */
+/** Warns of each problem when it has lasted long enough, and again if it ends and returns. */
 export class ProblemLog {
   readonly #options: { readonly clock: Clock; readonly warn: Warn }
   #sinceMs = new Map<string, number>()
@@ -243,16 +240,20 @@ export class ProblemLog {
 
   update(problems: readonly Problem[]): void {
     const nowMs = this.#options.clock.monotonicMs()
+    for (const { kind, afterMs } of problems) {
+      // A problem that returns has to last again, which keeps a flapping one from flooding the log.
+      if (afterMs > 0 && !this.#sinceMs.has(kind)) this.#reportedAtMs.delete(kind)
+    }
     this.#sinceMs = new Map(problems.map(({ kind }) => [kind, this.#sinceMs.get(kind) ?? nowMs]))
     for (const { kind, afterMs, message } of problems) {
       if (nowMs - this.#sinceMs.get(kind)! >= afterMs) this.report(kind, message)
     }
   }
 
-  report(kind: string, message: string): void {
+  report(kind: WarningKey, message: string): void {
     const { clock, warn } = this.#options
     const nowMs = clock.monotonicMs()
-    if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) > REPEAT_MS) warn(kind, message)
+    if (nowMs - (this.#reportedAtMs.get(kind) ?? -Infinity) > WARNING_REPEAT_MS) warn(kind, message)
     this.#reportedAtMs.set(kind, nowMs)
   }
 }

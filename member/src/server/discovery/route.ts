@@ -2,9 +2,10 @@
 // that has no agent: it opens no port, keeps no file, and never votes or creates a cluster.
 
 import type { Clock, TimerHandle, Timers } from '../../../../lib/clock.ts'
+import type { Warn } from '../../client/warning-codes.ts'
 import { urlOf } from './addresses.ts'
 import { clusterToFollow } from './decide.ts'
-import { type Problem, ProblemLog, problemsOf, type Warn } from './problems.ts'
+import { type Problem, ProblemLog, problemsOf } from './problems.ts'
 import { type Contact, isServing } from './report.ts'
 import { type DiscoveryNetwork, STANDBY, Survey } from './survey.ts'
 

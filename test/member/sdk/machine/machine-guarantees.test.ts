@@ -331,7 +331,11 @@ test('an error in the command of a timer becomes one process warning, unlike tha
   expect(warn.mock.calls).toEqual([
     [
       'command of a timer failed (machine seats, timer A1)',
-      { type: 'RaftbaseWarning', detail: expect.stringContaining('TypeError: cannot release') },
+      {
+        type: 'RaftbaseWarning',
+        code: 'RAFTBASE_MACHINE_ERROR',
+        detail: expect.stringContaining('TypeError: cannot release'),
+      },
     ],
   ])
 })

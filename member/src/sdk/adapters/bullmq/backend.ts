@@ -100,7 +100,7 @@ class Backend extends EventEmitter {
     if (events === undefined) return null
     if (number > 0 && events[0]![1] > number + 1) {
       const message = `a QueueEvents of ${this.qualifiedName} has missed events that were trimmed before it read them: raise the queue's streams.events.maxLen, or return smaller results`
-      this.#connection.store.host.warn(message, message)
+      this.#connection.store.host.warn(`missedEvents/${this.qualifiedName}`, message)
     }
     return [
       [this.toKey('events'), events.map(([ms, count, ...fields]) => [`${ms}-${count}`, fields])],

@@ -8,6 +8,7 @@ import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
 import { checkArgument, type Validator } from '../../options.ts'
+import { warnProcess } from '../../warnings.ts'
 import {
   ADAPTER_VALIDATORS,
   type AdapterOptions,
@@ -86,7 +87,7 @@ export class KeyvRaftbase {
   on(event: string, _listener?: unknown): this {
     if (event === 'error' && ++this.#ownerCount === 2) {
       const message = `${ADAPTER}: two Keyv instances share one store, and so its last namespace: create a KeyvRaftbase for each`
-      process.emitWarning(message, { type: 'RaftbaseWarning' })
+      warnProcess('sharedStore', message)
     }
     return this
   }

@@ -6,6 +6,7 @@ import type { CallOptions } from '../../../client/channel.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
 import type { Validators } from '../../options.ts'
+import { warnProcess } from '../../warnings.ts'
 import { ADAPTER_VALIDATORS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'
 import { boundedKey, digestOf, keySegment } from '../bounded-key.ts'
 import { CircuitBreaker, isOutage } from '../circuit-breaker.ts'
@@ -147,7 +148,7 @@ export class Counters {
     if (1000 * seconds > ms && !this.#hasWarned) {
       this.#hasWarned = true
       const message = `${ADAPTER}: a window of ${ms} ms lasts ${seconds} s, because keys expire in whole seconds: give whole seconds, and scale the limit`
-      process.emitWarning(message, { type: 'RaftbaseWarning' })
+      warnProcess('roundedWindow', message)
     }
     return seconds
   }

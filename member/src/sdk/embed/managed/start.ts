@@ -5,6 +5,7 @@ import { systemTimers } from '../../../../../lib/clock.ts'
 import { createLogger } from '../../../../../lib/telemetry/logger.ts'
 import { closedError } from '../../../client/rpc-client.ts'
 import type { Account } from '../../../client/login.ts'
+import { WARNING_CODES } from '../../../client/warning-codes.ts'
 import { STOP_TIMEOUT_MS } from '../../../config/limits.ts'
 import { HttpDrain } from '../../../net/listener/http-drain.ts'
 import { credentialsOf } from '../join.ts'
@@ -39,7 +40,10 @@ export async function startManagedMember(
   standardLog.level = logLevel
   const options = [...settings.ignored, ...(hasJoin ? ['join'] : [])]
   if (options.length > 0) {
-    log.warn({ options }, 'options of startMember are ignored: the environment has the settings')
+    log.warn(
+      { code: WARNING_CODES.ignoredSetting, options },
+      'options of startMember are ignored: the environment has the settings',
+    )
   }
   const hasOperator = config.membershipFile !== undefined
   const isTrusted = hasOperator && account === undefined

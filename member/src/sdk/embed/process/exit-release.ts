@@ -69,6 +69,7 @@ export function revokeOverNetwork(
 
 function warnOfExpiry(cause: string): void {
   warnAtExit(
+    'unreleasedLocks',
     `this process could not release its locks at its exit, because ${cause}, so others may wait until they expire: await cluster.close() before the exit`,
   )
 }

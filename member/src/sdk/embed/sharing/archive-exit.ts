@@ -19,7 +19,8 @@ export function finishArchiveBeforeExit(thread: Worker, finished: Int32Array): v
     if (isOver === undefined) thread.postMessage('finishArchive' satisfies FinishRequest, [])
     isOver ??= untilSet(finished, ARCHIVING_MS_MAX)
     hasReturned = isOver()
-    if (hasReturned && Atomics.load(finished, 0) === 0) warnAtExit(ARCHIVE_INCOMPLETE)
+    if (hasReturned && Atomics.load(finished, 0) === 0)
+      warnAtExit('archiveIncomplete', ARCHIVE_INCOMPLETE)
     return hasReturned
   }
   const removeHooks = beforeProcessEnd({

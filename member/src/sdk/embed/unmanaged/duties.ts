@@ -2,9 +2,9 @@
 
 import { systemTimers } from '../../../../../lib/clock.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
+import type { Warn } from '../../../client/warning-codes.ts'
 import type { RunningMember } from '../../../server/boot/server.ts'
 import type { MemberConfig } from '../../../config/config.ts'
-import type { Warn } from '../../warnings.ts'
 import { findMovedPeers, type JoinEndpoints } from './moved-peers.ts'
 import { type PeersExpected, StateWarnings } from './state-warnings.ts'
 

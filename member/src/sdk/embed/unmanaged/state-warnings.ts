@@ -1,11 +1,11 @@
 // Finds the states of a member that need a person, for a program that no operator watches. It runs
-// in the member's thread and does no I/O. The program reports each key once.
+// in the member's thread and does no I/O. It reports a state once each time that it arises.
 
 import { DOCS_URL } from '../../../../../lib/addresses.ts'
+import type { Warn } from '../../../client/warning-codes.ts'
 import { isLoopback } from '../../../config/address.ts'
 import type { MemberConfig } from '../../../config/config.ts'
 import type { NodeStatus } from '../../../store/node/types.ts'
-import type { Warn } from '../../warnings.ts'
 
 /** The checks are a second apart. An election or a restart is over before these many. */
 const LEADERLESS_CHECKS = 15
@@ -29,6 +29,7 @@ export class StateWarnings {
   readonly #peersExpected: PeersExpected
   readonly #warn: Warn
   #hasServed = false
+  #isCorrupt = false
   #leaderlessChecks = 0
   #absentChecks = new Map<string, number>()
 
@@ -41,9 +42,11 @@ export class StateWarnings {
   /** Only a ready member knows the current members, users and alarms. */
   changed({ status, isReady, hasUsers }: Observed): void {
     if (!isReady) return
-    if (status.alarms.includes('CORRUPT')) {
+    const wasCorrupt = this.#isCorrupt
+    this.#isCorrupt = status.alarms.includes('CORRUPT')
+    if (this.#isCorrupt && !wasCorrupt) {
       this.#warn(
-        'corrupt',
+        'alarm',
         `The cluster rejects writes, because its members hold different data. Follow ${DOCS_URL}/state-check.md to repair it.`,
       )
     }
@@ -78,7 +81,7 @@ export class StateWarnings {
     for (const { id, text } of absent) {
       if (this.#absentChecks.get(id) !== ABSENT_CHECKS) continue
       this.#warn(
-        `absent ${id}`,
+        `absent/${id}`,
         `The member ${text} has been unreachable for ${ABSENT_CHECKS} seconds. Start it, or call removeMember('${id}') while the cluster has a majority. ${REPLACEMENT_ADVICE}`,
       )
     }
@@ -121,7 +124,7 @@ export class StateWarnings {
     )
     if (open.length === 0) return
     this.#warn(
-      'open',
+      'unprotectedPort',
       `Anyone who can reach ${open.join(' or ')} can read and change all data without a password. Listen on 127.0.0.1, require certificates or, for clients, users (SECURITY.md), or ${USE_DISCOVERY}.`,
     )
   }

@@ -4,10 +4,10 @@
 
 import { backoffLimitMs } from '../../../../../lib/backoff.ts'
 import { showTime } from '../../../../../lib/point-in-time.ts'
+import type { Warn } from '../../../client/warning-codes.ts'
 import type { Member } from '../../../store/node/member.ts'
 import { restoreDirectory, type RestoreOptions } from '../../../store/node/snapshots/restore.ts'
 import { BackupFailure } from '../../backup/failure.ts'
-import type { Warn } from '../../discovery/problems.ts'
 import { writeRestoreNote } from '../../discovery/restore-note.ts'
 import {
   decideStart,
@@ -140,7 +140,7 @@ export class EmbeddedArchive {
   async #load({ timeline, end }: RestoreDecision, signal: AbortSignal) {
     const aborted = Promise.withResolvers<never>()
     const abort = (): void => aborted.reject(signal.reason)
-    const warn = (text: string): void => this.#options.warn(text, text)
+    const warn = (text: string): void => this.#options.warn('archive/replay', text)
     const point = { kind: 'index', index: end.index } as const
     const options = { ...this.#options, timeline, point, signal, warn, progress: NO_PROGRESS }
     signal.addEventListener('abort', abort)

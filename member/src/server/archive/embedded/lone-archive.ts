@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import { pause, systemClock, systemTimers, type TimerHandle } from '../../../../../lib/clock.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
+import type { Warn } from '../../../client/warning-codes.ts'
 import type { ArchiveChoice } from '../../../config/archive-variables.ts'
 import type { MemberConfig } from '../../../config/config.ts'
 import type { Member } from '../../../store/node/member.ts'
@@ -10,7 +11,7 @@ import { DiskFileSystem } from '../../../store/wal/disk.ts'
 import { namesIn } from '../../../store/wal/snapshot-file.ts'
 import { hasMemberData, refuseEtcdData } from '../../boot/etcd-data.ts'
 import { ARCHIVE_INCOMPLETE, ARCHIVING_MS_MAX } from '../../discovery/leaving.ts'
-import { archiveWaitProblem, ProblemLog, type Warn } from '../../discovery/problems.ts'
+import { archiveWaitProblem, ProblemLog } from '../../discovery/problems.ts'
 import type { ArchiveStage } from '../../discovery/report.ts'
 import { readRestoreNote, removeRestoreNote } from '../../discovery/restore-note.ts'
 import { TICK_MS } from '../../discovery/route.ts'
@@ -44,9 +45,7 @@ export class LoneArchive {
   private constructor(opened: OpenedArchive, options: LoneOptions) {
     this.#opened = opened
     this.#options = options
-    // The program drops a warning whose key it has seen, and a problem may return.
-    const warn: Warn = (kind, message) => options.warn(`${kind} ${systemClock.wallMs()}`, message)
-    this.#problems = new ProblemLog({ clock: systemClock, warn })
+    this.#problems = new ProblemLog({ clock: systemClock, warn: options.warn })
   }
 
   /** Resolves once the directory has data or may stay empty. Rejects if the signal aborts. */

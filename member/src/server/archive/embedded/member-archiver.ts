@@ -157,11 +157,13 @@ export class MemberArchiver {
 function problemsOf(archiver: Archiver, stage: ArchiveStage): Problem[] {
   const { failures, lagSeconds } = archiver.report()
   const effect = stage === 'awaitingBase' ? 'the restored cluster does not serve yet, because ' : ''
-  const problems = failures.map(({ code, detail, cure }) => ({
-    kind: `archive/${code}`,
-    afterMs: FAILURE_MS,
-    message: inVariables(`${effect}the archive has a problem (${detail}): ${cure}`),
-  }))
+  const problems = failures.map(
+    ({ code, detail, cure }): Problem => ({
+      kind: `archive/${code}`,
+      afterMs: FAILURE_MS,
+      message: inVariables(`${effect}the archive has a problem (${detail}): ${cure}`),
+    }),
+  )
   if (lagSeconds < LAG_SECONDS_MAX || stage === 'awaitingBase') return problems
   // The warning is repeated whenever the lag has grown fourfold.
   const step = Math.floor(Math.log2(lagSeconds / LAG_SECONDS_MAX) / 2)

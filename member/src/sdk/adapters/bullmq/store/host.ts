@@ -9,8 +9,9 @@ import {
   type Timers,
 } from '../../../../../../lib/clock.ts'
 import { type Prng, randomId, systemPrng } from '../../../../../../lib/prng.ts'
+import type { Warn } from '../../../../client/warning-codes.ts'
 import type { CallOptions, ErrorCode, Keys, RaftbaseError } from '../../../index.ts'
-import { type Warn, warner } from '../../../warnings.ts'
+import { warner } from '../../../warnings.ts'
 import type { AdapterLogger } from '../../adapter-options.ts'
 import type { ClusterHandle } from '../../cluster-handle.ts'
 import { type Layout, layoutOf } from './layout.ts'
@@ -85,7 +86,10 @@ export class Host {
   /** Reports a lasting failure of background work, which no caller would see. */
   report(work: string, error: unknown): void {
     if (this.handle.isClosing || this.isTransient(error)) return
-    this.warn(`${work} ${codeOf(error)}`, `raftbase/bullmq cannot ${work}: ${String(error)}`)
+    this.warn(
+      `adapterFailure/${work} ${codeOf(error)}`,
+      `raftbase/bullmq cannot ${work}: ${String(error)}`,
+    )
   }
 
   after(delayMs: number, callback: () => void): TimerHandle {
