@@ -18,6 +18,7 @@ import { Browser, expressRoutes, fastifyRoutes, SECRET } from './support/session
 
 const HOUR_MS = 3_600_000
 const MARGIN_MS = HOUR_MS / 100
+const PATIENT = { timeoutMs: 60_000 }
 const Session = expressSession.Session as unknown as new (request: object) => object
 
 function storeAt(level = 3) {
@@ -41,10 +42,12 @@ function cookieFor(ms: number) {
   return { cookie: { originalMaxAge: ms, expires: new Date(Date.now() + ms) } }
 }
 
-/** Starts an application whose route /slow waits until the test opens `gate`. */
+/** Starts an application whose routes /slow and /note wait until the test opens `gate`. */
 async function serve(library: string, store: SessionStore, resave = false) {
   const [entered, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const paused = { count: 0 }
   const pause = (): Promise<void> => {
+    paused.count++
     entered.resolve()
     return gate.promise
   }
@@ -66,7 +69,7 @@ async function serve(library: string, store: SessionStore, resave = false) {
   }
   const browser = new Browser()
   const visit = async (path: string) => (await browser.visit(url + path)).text
-  return { url, browser, visit, entered: entered.promise, open: gate.resolve }
+  return { url, browser, visit, paused, entered: entered.promise, open: gate.resolve }
 }
 
 describe.each([3, 2])('at feature level %i', (level) => {
@@ -107,6 +110,25 @@ describe.each([3, 2])('at feature level %i', (level) => {
       ])
       await visit('/logout')
       expect([await visit('/user'), await entries()]).toEqual(['nobody', []])
+    })
+
+    test('150 parallel requests through three instances save with a few writes', async () => {
+      const { program, store } = storeAt(level)
+      const programs = [0, 1, 2].map(() => new Program(program.member))
+      const apps = await Promise.all(
+        programs.map(({ cluster }) => serve(library, new SessionStore(cluster, PATIENT))),
+      )
+      await apps[0]!.visit('/login/ada')
+      const visits = Array.from({ length: 150 }, (_, i) =>
+        new Browser(apps[0]!.browser.cookie).visit(`${apps[i % 3]!.url}/note/${i}`),
+      )
+      const counts = () => apps.map(({ paused }) => paused.count)
+      await expect.poll(counts, { timeout: 20_000 }).toEqual([50, 50, 50])
+      const before = program.member.store.revision
+      for (const { open } of apps) open()
+      expect(await Promise.all(visits)).toEqual(visits.map(() => ({ status: 200, text: 'done' })))
+      expect(await store.all()).toMatchObject([{ user: 'ada', note: expect.any(String) }])
+      expect(program.member.store.revision - before).toBeLessThanOrEqual(6)
     })
 
     test('a slow request that changes the session does not undo a logout', async () => {
@@ -301,7 +323,7 @@ test('a regenerate whose answer is lost succeeds, and then excludes the old gene
   const compareAndSet = promisify(store.compareAndSet.bind(store))
   const next = { __fastifySessionMetadata: { generation: 'b' } }
   await set('a', {})
-  program.once('ExpiringTxn', (send) => send().then(() => LOST))
+  program.once('Txn', (send) => send().then(() => LOST))
   await compareAndSet('a', 'a', next)
   await expect(compareAndSet('a', 'a', { user: 'ada' })).rejects.toMatchObject({ code: 'ENOENT' })
   expect(await get('a')).toEqual(next)
@@ -340,6 +362,75 @@ test('bad input is refused with the name of its field, and without its value', a
   expect(() => new SessionStore({} as never)).toThrow('openCluster()')
   expect(() => new SessionStore(program.cluster, { ttl: 5 } as never)).toThrow('mean ttlSeconds')
 })
+
+const regenerated = { __fastifySessionMetadata: { generation: 'b' } }
+type Rival = (kv: Program['cluster']['kv'], attempt: number) => Promise<unknown>
+const saves: Rival = (kv, attempt) => kv.put('session/a', { attempt })
+const touches: Rival = (kv) => kv.touch('session/a', { ttlSeconds: 60 })
+const destroys: Rival = (kv, n) => (n < 3 ? saves(kv, n) : kv.delete('session/a'))
+const regenerates: Rival = (kv, n) => (n < 3 ? saves(kv, n) : kv.put('session/a', regenerated))
+
+describe('while another instance keeps winning the race', () => {
+  test.each([
+    ['a save gives way to the third later save', saves, { n: 1 }, 'saved', { attempt: 3 }],
+    ['a save does not give way to touches', touches, { n: 1 }, 'saved', { n: 1 }],
+    ['a regenerate does not give way', saves, regenerated, 'saved', regenerated],
+    ['an expired cookie still ends the session', saves, cookieFor(-1), 'saved', null],
+    ['a save does not undo a logout', destroys, { n: 1 }, 'ENOENT', null],
+    ['a save does not undo a regenerate', regenerates, { n: 1 }, 'ENOENT', regenerated],
+  ])('%s', async (_name, rival, session, outcome, stored) => {
+    // At this level, a touch changes the revision too.
+    const { program, store } = storeAt(2)
+    const { kv } = new Program(program.member).cluster
+    await store.set('a', {})
+    let callCount = 0
+    program.intercept = async (method, send) => {
+      // An attempt to put makes two calls, because this level refuses the one with a deadline.
+      if (method === 'Txn' && ++callCount <= 20) await rival(kv, Math.ceil(callCount / 2))
+      return send()
+    }
+    const result = await promisify(store.compareAndSet.bind(store))('a', 'a', session).then(
+      () => 'saved',
+      (error: { code: string }) => error.code,
+    )
+    expect([result, await store.get('a')]).toEqual([outcome, stored])
+  })
+})
+
+/** Makes random calls on one session, and returns their results and its final state. */
+async function play(seed: number, { isAwaited }: { isAwaited: boolean }) {
+  const { program, kv } = storeAt(4)
+  const store = new SessionStore(program.cluster, {
+    ...PATIENT,
+    ttlSeconds: ({ left }) => Number(left),
+  })
+  const compareAndSet = promisify(store.compareAndSet.bind(store))
+  const prng = new SeededPrng(seed)
+  const rarely = <T>(rare: T, usual: T): T => (prng.next(6) === 0 ? rare : usual)
+  const kindsOfSave = [
+    (session: object) => store.set('a', session),
+    (session: object) => store.set('a', store.createSession({ sessionID: 'a' }, session)),
+    (session: object) => compareAndSet('a', rarely('b', 'a'), session),
+  ]
+  const others = [
+    ...kindsOfSave,
+    () => store.get('a'),
+    (session: object) => store.touch('a', session),
+    () => store.destroy('a'),
+    () => store.clear(),
+    () => store.all(),
+  ]
+  const results: Promise<unknown>[] = [store.set('a', { left: 60 })]
+  for (let step = 0; step < 7; step++) {
+    const call = step % 2 === 0 ? kindsOfSave[seed % 3]! : others[prng.next(others.length)]!
+    const __fastifySessionMetadata = { generation: rarely('b', 'a') }
+    const left = rarely(30 * prng.next(2), 60)
+    const result = call({ step, left, cookie: {}, __fastifySessionMetadata })
+    results.push(result.catch((error: { code: string }) => error.code))
+    if (isAwaited) await results.at(-1)
+  }
+  return [await Promise.all(results), await store.get('a'), await kv.expiry('session/a')]
+}
 
 describe('among many calls that are not awaited', () => {
   const IDS = Array.from({ length: 12 }, (_, i) => String(i))
@@ -380,6 +471,22 @@ describe('among many calls that are not awaited', () => {
       expect(await Promise.all(listings)).toMatchObject(expected)
     },
   )
+
+  test('merged saves give the results of calls that are made one by one', async () => {
+    for (let seed = 0; seed < 200; seed++) {
+      const expected = await play(seed, { isAwaited: true })
+      expect(await play(seed, { isAwaited: false }), `seed ${seed}`).toEqual(expected)
+    }
+  })
+
+  test('a session that is too large fails no other save', async () => {
+    const { store, program } = storeAt(4)
+    program.member.entryQuotaBytes = 2 ** 20
+    const calls = ['a', 'b', 'c'.repeat(2 ** 21)].map((note) => store.set('a', { note }))
+    const statuses = (await Promise.allSettled(calls)).map(({ status }) => status)
+    expect(statuses).toEqual(['fulfilled', 'fulfilled', 'rejected'])
+    expect(await store.get('a')).toEqual({ note: 'b' })
+  })
 
   test('a read follows the save of its session', async () => {
     const { store } = storeAt(4)

@@ -11,6 +11,7 @@ import { checkArgument, NAME } from '../../options.ts'
 import { isCloseEnough, type Lifetime } from './lifetime.ts'
 import {
   differOnlyInExpiry,
+  generationOf,
   parseSession,
   remainingMsOf,
   type StoredSession,
@@ -18,11 +19,15 @@ import {
 } from './session-value.ts'
 
 const ATTEMPTS_MAX = 3
+/** A save counts as overwritten once this many others have come between its reads and writes. */
+const LOST_RACES_MAX = 3
 /** A list asks for this many deadlines at a time. */
 const EXPIRIES_AT_ONCE = 100
 
 export interface SessionWrite extends Lifetime {
   readonly session: StoredSession
+  /** The session as JSON. */
+  readonly text: string
 }
 
 type ListedSession = StoredSession & { readonly id: string }
@@ -45,7 +50,11 @@ export class SessionKeys {
     this.#call = call
   }
 
-  async get(id: string): Promise<{ session: StoredSession; seen: SeenDeadline } | undefined> {
+  /** `earlierText` comes from `MergedSaves.noteRead`. */
+  async get(
+    id: string,
+    earlierText: () => string | undefined,
+  ): Promise<{ session: StoredSession; seen: SeenDeadline } | undefined> {
     const key = this.#keyOf(id)
     const options = this.#call()
     const atMs = systemClock.monotonicMs()
@@ -55,20 +64,22 @@ export class SessionKeys {
     ])
     if (value === undefined) return undefined
     const nowMs = systemClock.wallMs()
-    const session = withExpiry(parseSession(value), expiry, nowMs)
+    const session = withExpiry(parseSession(earlierText() ?? value), expiry, nowMs)
     // A key outlasts a cookie with a fixed date.
     if ((remainingMsOf(session, nowMs) ?? Infinity) <= 0) return undefined
     return { session, seen: { atMs, leftMs: expiry?.remainingMs ?? 0 } }
   }
 
   /** The transaction makes the write conditional, so a delayed attempt overwrites nothing newer. */
-  async upsert(id: string, { session, ttlSeconds }: SessionWrite): Promise<void> {
+  async upsert(id: string, write: SessionWrite): Promise<void> {
+    const { text, ttlSeconds } = write
     if (ttlSeconds === 0) return this.delete(id)
     const key = this.#keyOf(id)
+    const isOverwritten = overwriteDetector(id, write)
     await this.#repeat((options) =>
       this.#kv.transaction(async (transaction) => {
-        await transaction.get(key)
-        transaction.put(key, JSON.stringify(session), { ttlSeconds })
+        const { value } = await transaction.get(key)
+        if (!isOverwritten(value)) transaction.put(key, text, { ttlSeconds })
       }, options),
     )
   }
@@ -83,8 +94,8 @@ export class SessionKeys {
     accepts: (stored: StoredSession) => boolean = () => true,
   ): Promise<boolean> {
     const key = this.#keyOf(id)
-    const { session, ttlSeconds } = write
-    const text = JSON.stringify(session)
+    const { session, text, ttlSeconds } = write
+    const isOverwritten = overwriteDetector(id, write)
     return this.#repeat(async (options) => {
       const outcome = await this.#kv.transaction(async (transaction) => {
         const { value } = await transaction.get(key)
@@ -94,7 +105,7 @@ export class SessionKeys {
         if (value !== text && !accepts(stored)) return 'refused'
         if (ttlSeconds === 0) transaction.delete(key)
         else if (differOnlyInExpiry(stored, session)) return 'unchanged'
-        else transaction.put(key, text, { ttlSeconds })
+        else if (!isOverwritten(value)) transaction.put(key, text, { ttlSeconds })
         return 'written'
       }, options)
       if (outcome !== 'unchanged') return outcome === 'written'
@@ -172,5 +183,24 @@ export class SessionKeys {
         if (count === ATTEMPTS_MAX || this.#call().timeoutMs! <= 1) throw error
       }
     }
+  }
+}
+
+/**
+ * Returns a function that takes the value that each attempt of a save has read, and says whether
+ * the save may end without writing. Another save was then applied during this one, and no reader
+ * can tell that from this one being applied just before it. Otherwise an instance near the leader
+ * could win every race.
+ */
+function overwriteDetector(id: string, { session }: SessionWrite) {
+  let previous: string | undefined
+  let lostCount = 0
+  return (value: string | undefined): boolean => {
+    // With leases, a touch also causes a conflict, but it overwrites nothing.
+    const hasLost = previous !== undefined && value !== undefined && value !== previous
+    previous = value
+    if (!hasLost || ++lostCount < LOST_RACES_MAX) return false
+    // A regenerate must be written, because it would have excluded the other save.
+    return generationOf(parseSession(value), id) === generationOf(session, id)
   }
 }

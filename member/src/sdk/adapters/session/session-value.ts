@@ -19,11 +19,11 @@ const SESSION: Validator = {
   isValid: (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
 }
 
-/** Returns a copy as JSON would restore it, which is what both libraries expect of a store. */
-export function toStored(session: object): StoredSession {
+/** Both libraries expect a store to return a session as JSON would restore it. */
+export function sessionText(session: object): string {
   checkArgument('SessionStore', 'session', session, SESSION)
   try {
-    return JSON.parse(JSON.stringify(session)) as StoredSession
+    return JSON.stringify(session)
   } catch (cause) {
     const message = 'the session cannot be stored as JSON: remove its BigInts and its cycles'
     throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'session' }, cause })

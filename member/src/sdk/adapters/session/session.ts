@@ -8,6 +8,7 @@ import type { CallOptions } from '../../../client/channel.ts'
 import { TTL } from '../../expiry.ts'
 import { checkArgument, FLAG, type Validator, type Validators } from '../../options.ts'
 import {
+  ADAPTER_TIMEOUT_MS,
   ADAPTER_VALIDATORS,
   type AdapterOptions,
   checkAdapterArguments,
@@ -18,14 +19,15 @@ import { type Access, ALL_KEYS } from '../operation-order.ts'
 import { loadExpressSession } from '../optional-peers.ts'
 import { checkVersion } from '../versions.ts'
 import { HeldResponses } from './held-responses.ts'
-import { isCloseEnough, lifetimeOf } from './lifetime.ts'
+import { isCloseEnough, type Lifetime, lifetimeOf } from './lifetime.ts'
+import { MergedSaves, type Save } from './merged-saves.ts'
 import { type SeenDeadline, SessionKeys, type SessionWrite } from './session-keys.ts'
 import {
   generationOf,
   maxAgeMsOf,
   remainingMsOf,
   type StoredSession,
-  toStored,
+  sessionText,
 } from './session-value.ts'
 
 export type { StoredSession } from './session-value.ts'
@@ -84,6 +86,7 @@ export class SessionStore extends EventEmitter {
   readonly #ttlSeconds: NonNullable<SessionStoreOptions['ttlSeconds']>
   readonly #isTouchEnabled: boolean
   readonly #breaker: CircuitBreaker
+  readonly #saves: MergedSaves
   /** The ID under which express-session loaded or saved each of its Session objects. */
   readonly #storedIds = new WeakMap<object, unknown>()
   /** The deadline that each session had when it was read, until it is written. */
@@ -101,6 +104,7 @@ export class SessionStore extends EventEmitter {
     this.#isTouchEnabled = options.disableTouch !== true
     const report = { adapter: 'raftbase/session', consequence: 'requests with a session fail' }
     this.#breaker = new CircuitBreaker(cluster, { prefix, timeoutMs, logger, ...report })
+    this.#saves = new MergedSaves(systemClock, timeoutMs ?? ADAPTER_TIMEOUT_MS)
   }
 
   /**
@@ -111,8 +115,9 @@ export class SessionStore extends EventEmitter {
   get<Session = StoredSession>(id: string): Promise<Session | null>
   get<Session = StoredSession>(id: string, callback: SessionCallback<Session | null>): void
   get(id: string, callback?: SessionCallback<StoredSession | null>): unknown {
+    const earlierText = this.#saves.noteRead(id)
     const read = this.#run({ key: id, hasSteps: false }, async (keys) => {
-      const found = await keys.get(id)
+      const found = await keys.get(id, earlierText)
       if (found !== undefined) this.#seen.set(found.session, found.seen)
       return found?.session ?? null
     })
@@ -169,6 +174,7 @@ export class SessionStore extends EventEmitter {
   destroy(id: string): Promise<void>
   destroy(id: string, callback?: SessionCallback): void
   destroy(id: string, callback?: SessionCallback): unknown {
+    this.#saves.seal(id)
     const deleted = this.#run({ key: id, ...DELETING }, (keys) => keys.delete(id))
     this.#responses.holdAllOf(id, deleted)
     return answer(deleted, callback)
@@ -184,6 +190,7 @@ export class SessionStore extends EventEmitter {
   all<Session = StoredSession>(): Promise<Session[]>
   all<Session = StoredSession>(callback: SessionCallback<Session[]>): void
   all(callback?: SessionCallback<StoredSession[]>): unknown {
+    this.#saves.sealAll()
     const sessions = this.#breaker.listInOrder(
       (call, only) => this.#keysFor(call).list(only),
       ({ id }) => id,
@@ -222,6 +229,7 @@ export class SessionStore extends EventEmitter {
   clear(): Promise<void>
   clear(callback?: SessionCallback): void
   clear(callback?: SessionCallback): unknown {
+    this.#saves.sealAll()
     const cleared = this.#run({ key: ALL_KEYS, hasSteps: true }, (keys) => keys.clear())
     return answer(cleared, callback)
   }
@@ -277,10 +285,15 @@ export class SessionStore extends EventEmitter {
     const write = this.#writeOf(session, { restarts: isStored(), mayRoll: request !== undefined })
     // With `resave`, every request saves the session that it has loaded.
     const isPerRequest = this.#seen.delete(session) && isStored()
-    const saved = this.#run({ key: id, hasSteps: true, isPerRequest }, async (keys) => {
-      await (isStored() ? keys.replace(id, write) : keys.upsert(id, write))
+    // Whether a request's new session must exist depends on the outcome of its earlier saves.
+    const unstored = request === undefined ? 'always' : undefined
+    const condition = isStored() ? 'exists' : unstored
+    const saved = this.#save(id, { write, condition, isPerRequest }, async (keys, last) => {
+      if (condition === 'exists' || isStored()) return keys.replace(id, last)
+      await keys.upsert(id, last)
       // A save without time to live stores nothing, so a later one may still create the session.
       if (request !== undefined && write.ttlSeconds > 0) this.#storedIds.set(session, id)
+      return true
     })
     const socket = this.#responses.track(request, id)
     if (socket !== undefined) this.#responses.hold(socket, saved)
@@ -290,7 +303,9 @@ export class SessionStore extends EventEmitter {
   async #compareAndSet(id: string, generation: string, session: object): Promise<void> {
     const write = this.#writeOf(session, { restarts: false, mayRoll: true })
     const accepts = (stored: StoredSession): boolean => generationOf(stored, id) === generation
-    if (await this.#renew(id, (keys) => keys.replace(id, write, accepts))) return
+    const condition = accepts(write.session) ? `generation ${generation}` : undefined
+    const save = { write, condition, isPerRequest: true }
+    if (await this.#save(id, save, (keys, last) => keys.replace(id, last, accepts))) return
     const error = new Error('the session has expired, or was destroyed or regenerated')
     throw Object.assign(error, { code: 'ENOENT' })
   }
@@ -304,7 +319,7 @@ export class SessionStore extends EventEmitter {
       if (ageMs < SEEN_MS_MAX && isCloseEnough(seen.leftMs - ageMs, write)) return
     }
     this.#seen.delete(session)
-    await this.#renew(id, (keys) => keys.touch(id, write))
+    await this.#renew(id, write)
   }
 
   /** Renews a session past half of its lifetime, which might otherwise end during its request. */
@@ -318,7 +333,7 @@ export class SessionStore extends EventEmitter {
     this.#seen.set(session, undefined)
     const lifetime = lifetimeOf(neededMs, { hasMargin: true })
     // The circuit breaker reports a failure, and the end of the request tries again.
-    this.#renew(id, (keys) => keys.touch(id, lifetime)).catch(() => undefined)
+    this.#renew(id, lifetime).catch(() => undefined)
   }
 
   /**
@@ -328,26 +343,41 @@ export class SessionStore extends EventEmitter {
    */
   #writeOf(given: object, how: { restarts: boolean; mayRoll: boolean }): SessionWrite {
     try {
-      const session = toStored(given)
+      const text = sessionText(given)
+      const session = JSON.parse(text) as StoredSession
       if (typeof this.#ttlSeconds === 'function') {
         const seconds = this.#ttlSeconds(session)
         checkArgument('SessionStore', 'ttlSeconds', seconds, RETURNED_SECONDS)
-        return { session, ...lifetimeOf(1000 * seconds, { hasMargin: false }) }
+        return { session, text, ...lifetimeOf(1000 * seconds, { hasMargin: false }) }
       }
       const neededMs =
         (how.restarts ? maxAgeMsOf(session) : undefined) ??
         remainingMsOf(session, systemClock.wallMs()) ??
         1000 * this.#ttlSeconds
       const hasMargin = how.mayRoll && this.#isTouchEnabled
-      return { session, ...lifetimeOf(neededMs, { hasMargin }) }
+      return { session, text, ...lifetimeOf(neededMs, { hasMargin }) }
     } catch (error) {
       if (error instanceof RaftbaseError) this.#breaker.report(error)
       throw error
     }
   }
 
-  #renew<T>(id: string, operation: (keys: SessionKeys) => Promise<T>): Promise<T> {
-    return this.#run({ key: id, hasSteps: true, isPerRequest: true }, operation)
+  #save(
+    id: string,
+    save: Save & { readonly isPerRequest: boolean },
+    operation: (keys: SessionKeys, last: SessionWrite) => Promise<boolean>,
+  ): Promise<boolean> {
+    return this.#saves.save(id, save, (take, hasBacklog) => {
+      // Saves that overlap lose their order, so they do that only if merging has not helped.
+      const access = { key: id, hasSteps: true, isPerRequest: save.isPerRequest && hasBacklog }
+      return this.#run(access, (keys) => operation(keys, take()))
+    })
+  }
+
+  #renew(id: string, lifetime: Lifetime): Promise<void> {
+    this.#saves.noteTouch(id, lifetime.ttlSeconds)
+    const access = { key: id, hasSteps: true, isPerRequest: true }
+    return this.#run(access, (keys) => keys.touch(id, lifetime))
   }
 
   #run<T>(access: Access, operation: (keys: SessionKeys) => Promise<T>): Promise<T> {
@@ -355,6 +385,7 @@ export class SessionStore extends EventEmitter {
   }
 
   #ids(): Promise<string[]> {
+    this.#saves.sealAll()
     return this.#breaker.listInOrder((call, only) => this.#keysFor(call).ids(only), String)
   }
 

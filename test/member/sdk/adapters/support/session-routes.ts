@@ -38,6 +38,12 @@ export function expressRoutes(pause: () => Promise<void>): Router {
       request.session.destroy(undefined as never)
       response.send('done')
     })
+    .get('/note/:note', async (request, response) => {
+      await pause()
+      Object.assign(request.session, request.params)
+      await promisify(request.session.save.bind(request.session))()
+      response.send('done')
+    })
     .get('/slow', async (request, response) => {
       await pause()
       Object.assign(request.session, { wasSlow: true })
@@ -54,6 +60,11 @@ export function fastifyRoutes(app: FastifyInstance, pause: () => Promise<void>):
   })
   app.get('/logout', async (request) => {
     await request.session.destroy()
+    return 'done'
+  })
+  app.get('/note/:note', async (request) => {
+    await pause()
+    Object.assign(request.session, request.params)
     return 'done'
   })
   app.get('/slow', async (request) => {
