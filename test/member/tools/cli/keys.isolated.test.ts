@@ -119,6 +119,23 @@ describe('a read', () => {
   })
 })
 
+test.for([
+  ['whole queues', 'l', undefined, ['ROLE', 'holder', '-', 'waiting', 'holder']],
+  ['a queue that goes on', 'l', 'YQ', ['ROLE', 'holder', '-', '-', '-']],
+  ['a part of a queue', 'lock/a/1', undefined, ['VALUE', 'x']],
+] as const)('a list of %s marks the holders that are certain', async ([, prefix, next, roles]) => {
+  const common = { value: 'x', modRevision: 9, version: 1 }
+  const keys = [
+    { ...common, key: 'lead/a/3f0c4e19b7a35d62', createRevision: 8 },
+    { ...common, key: 'lead/b/17', createRevision: 2 },
+    { ...common, key: 'lock/a/1f0c4e19b7a35d62', createRevision: 7 },
+    { ...common, key: 'lock/a/2f0c4e19b7a35d62', createRevision: 6 },
+  ].filter(({ key }) => key.startsWith(prefix))
+  const { url } = await fakeMember(() => ({ json: { revision: 9, keys, next } }))
+  const { stdout } = await command('get', prefix, '--prefix', '--endpoints', url)
+  expect(stdout.match(/(?<= {2})\S+$/gm)).toEqual(roles)
+})
+
 const GONE = { code: 'REVISION_COMPACTED', detail: 'compacted', status: 410 }
 
 test.each([

@@ -17,6 +17,7 @@ import {
 import type { Command } from '../command.ts'
 import type { CommandFlags } from '../command-flags.ts'
 import { displayValue, displayKey } from './key-text.ts'
+import { lockRoles } from './lock-roles.ts'
 import {
   lacksRoute,
   type MemberRequest,
@@ -137,13 +138,17 @@ async function list(cluster: ClusterClient, prefix: string): Promise<Printed> {
   const path = `/v1/kv?prefix=${encodeURIComponent(prefix)}&limit=${LIST_LIMIT}`
   const { bytes } = await read(cluster, path)
   const found = JSON.parse(bytes.toString('utf8')) as KeyList
-  const rows = found.keys.map((entry) => [
+  const roles = lockRoles(found, prefix)
+  const hasRoles = roles.some((role) => role !== undefined)
+  const headings = ['KEY', 'REVISION', 'VALUE', ...(hasRoles ? ['ROLE'] : [])]
+  const rows = found.keys.map((entry, i) => [
     displayKey(entry),
     String(entry.modRevision),
     displayValue(entry),
+    ...(hasRoles ? [roles[i] ?? '-'] : []),
   ])
   const more = found.next === undefined ? '' : 'There are more keys: give a longer prefix.\n'
-  return { json: found, text: renderTable(['KEY', 'REVISION', 'VALUE'], rows) + more }
+  return { json: found, text: renderTable(headings, rows) + more }
 }
 
 /** Limits an attempt, so that an unresponsive member does not use up the time for the others. */
