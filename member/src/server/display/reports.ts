@@ -6,6 +6,8 @@ import { type Bytes, bytesOf, escapeKey } from './bytes.ts'
 import { formatBytes, formatCount, listed } from './format.ts'
 
 const USERS_LISTED_MAX = 3
+/** A session's ID is a credential, and tables get pasted into tickets. This matches a harmless part. */
+const SESSION_START = /^(?:.*?[^a-z])?sess(?:ions?)?[/:](?:.*[/:])?[\w-]{6}(?=[\w-]{10})/i
 const DELETIONS = {
   expiry: 'expired',
   maybeEviction: 'evicted or deleted',
@@ -13,7 +15,7 @@ const DELETIONS = {
 } satisfies Record<NonNullable<KeyVersion['cause']>, string>
 
 export interface UsageRow {
-  /** A prefix ends with `*`, and a single key does not. */
+  /** A prefix ends with `*`, and a single key does not, unless it is cut short. */
   readonly name: string
   /** This is undefined in the rows for the rest and the total. */
   readonly target: { readonly bytes: Bytes; readonly isKey: boolean } | undefined
@@ -98,7 +100,9 @@ function rowsOf<Figures>(
   }
   const named = ranking.prefixes.flatMap((one) => {
     const bytes = bytesOf(one.prefix, one.prefixBase64)
-    return row(escapeKey(bytes) + (one.isKey ? '' : '*'), one, { bytes, isKey: one.isKey })
+    const text = escapeKey(bytes)
+    const shown = SESSION_START.exec(text)?.[0] ?? text
+    return row(one.isKey && shown === text ? text : `${shown}*`, one, { bytes, isKey: one.isKey })
   })
   return [...named, ...row('(other)', ranking.other), ...row('(total)', ranking.total)]
 }

@@ -146,6 +146,13 @@ test("top counts other members' clients, and each front end logs slow requests w
   for (const { output } of cluster.members) expect(output).not.toContain('shop/')
 })
 
+test("top shows only the start of a session's ID", async () => {
+  await ask('PUT /v1/kv/session/Zk3v_9Qx7LmPaB2c-RtY8wNs4HdJ6uEo', '{}')
+  const tables = await printed('top', 'session/')
+  expect(tables).toMatch(/^session\/Zk3v_9\* +100% +1 /m)
+  expect(tables).not.toContain('Qx7L')
+})
+
 test('top names the history that fills the quota, even without a quorum', async () => {
   await expect.poll(fill, PATIENCE).toMatchObject({ code: 'NO_SPACE' })
   for (const member of cluster.members.slice(1)) await cluster.kill(member)
