@@ -103,7 +103,7 @@ export interface ServingMember {
   readonly access: Omit<Access, 'applied' | 'changed'>
   /** Never waits. */
   status(): NodeStatus
-  readonly clusterChanges: Pick<ClusterChanges, 'change' | 'members'>
+  readonly clusterChanges: Pick<ClusterChanges, 'change' | 'listedMembers'>
   readonly exporter: Pick<Exporter, 'hash' | 'open'>
   readonly feed: Pick<LogFeed, 'readEncoded' | 'heldBytes'>
   readonly requests: Pick<

@@ -366,7 +366,7 @@ export function createMembership(
 }
 
 export function createClusterChanges(
-  { origin, settings, transport, clock, timers, prng, log }: MemberOptions,
+  { attributes, origin, settings, transport, clock, timers, prng, log }: MemberOptions,
   { requests }: Core,
   {
     member,
@@ -375,6 +375,7 @@ export function createClusterChanges(
   }: Pick<ClusterChangesOptions, 'member' | 'isRunning' | 'isRemoved'>,
 ): ClusterChanges {
   return new ClusterChanges({
+    clientUrls: attributes.clientUrls,
     member,
     isRunning,
     isRemoved,

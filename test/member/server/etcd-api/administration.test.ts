@@ -44,7 +44,7 @@ function ask(
   const members = new Map(whole.members.map((one) => [one.id, { ...one, level: 1 }]))
   const learners = whole.members.filter(({ role }) => role === 'learner').map(({ id }) => id)
   const confState = { voters: [], votersOutgoing: [], learners, learnersNext: [], autoLeave: false }
-  const clusterChanges = { members: () => etcdMemberViews({ members, confState }, 'token') }
+  const clusterChanges = { listedMembers: () => etcdMemberViews({ members, confState }, 'token') }
   Object.assign(member, { clusterChanges, isLearner: whole.role === 'learner' })
   Object.assign(member.stateMachine, { alarms: new Alarms() })
   const services = new Services({

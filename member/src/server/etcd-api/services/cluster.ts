@@ -107,7 +107,7 @@ function idText(id: bigint): MemberId {
 
 function respondWithList(call: UnaryCall<wire.MemberListRequest>, member: ServingMember): void {
   const w = call.newResponse(NO_REVISION)
-  const members = member.clusterChanges.members().map(toMember)
+  const members = member.clusterChanges.listedMembers().map(toMember)
   wire.writeMemberListResponse(w, { header: undefined, members })
   call.respond(w)
 }
@@ -134,7 +134,7 @@ function changeMethod<Request>({ decode, read, write }: ChangeMethod<Request>): 
     const ID = idNumber(outcome.id)
     // A member that has removed itself may still be in its own list.
     const members = clusterChanges
-      .members()
+      .listedMembers()
       .map(toMember)
       .filter((one) => request.action !== 'remove' || one.ID !== ID)
     const w = call.newResponse(NO_REVISION)

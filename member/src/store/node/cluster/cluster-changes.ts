@@ -48,6 +48,7 @@ const PAUSE_MS = 50
 
 export interface ClusterChangesOptions extends MembershipCoordinatorOptions {
   readonly origin: string
+  readonly clientUrls: readonly string[]
   readonly transport: Transport
   readonly clock: Clock
   readonly prng: Prng
@@ -94,6 +95,15 @@ export class ClusterChanges {
   members(): readonly EtcdMemberView[] {
     const { stateMachine, identity } = this.#options.member
     return etcdMemberViews(stateMachine, identity.token)
+  }
+
+  /** Like `members`, but this member has evidently started, even before the log records that. */
+  listedMembers(): readonly EtcdMemberView[] {
+    const { member, clientUrls } = this.#options
+    const { memberId, name } = member.identity
+    return this.members().map((one) =>
+      one.id === memberId && !one.hasStarted ? { ...one, name, clientUrls, hasStarted: true } : one,
+    )
   }
 
   /** Called when the leader or the membership may have changed. */

@@ -44,6 +44,20 @@ function learnerCount({ member }: Host): number {
   return member!.stateMachine.confState.learners.length
 }
 
+test('a member lists itself as started before the log has its attributes', async () => {
+  const cluster = new MemberCluster({ count: 3 })
+  await cluster.start(cluster.hosts[0]!)
+  const { clusterChanges, memberId } = cluster.hosts[0]!.member!
+  expect(clusterChanges.members().map(({ hasStarted }) => hasStarted)).toEqual([
+    false,
+    false,
+    false,
+  ])
+  expect(clusterChanges.listedMembers().filter(({ hasStarted }) => hasStarted)).toMatchObject([
+    { id: memberId, name: 'n1', clientUrls: [expect.any(String)] },
+  ])
+})
+
 test.each(['MemberAsk', 'MemberTold'])(
   'a member is added once although a %s is lost',
   async (type) => {
