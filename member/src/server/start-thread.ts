@@ -1,18 +1,21 @@
-// Starts raftbase's worker threads, from the sources or from the package's bundle. A thread runs
+// Starts raftbase's worker threads and its helper process, from the sources or the bundle. Each runs
 // only raftbase's code: a program's preloads would repeat their side effects in it, keep it alive,
 // or catch the errors that must stop a member.
 
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Worker, type WorkerOptions } from 'node:worker_threads'
 import { RaftbaseError } from '../../../lib/errors.ts'
 
-/** Each thread is an entry of the bundle. This maps the entry's name to its source. */
+/** Each thread or process is an entry of the bundle. This maps the entry's name to its source. */
 export const THREAD_ENTRIES = {
   'raftbase-member': 'sdk/embed/thread.ts',
   'raftbase-instance': 'sdk/discovery/thread.ts',
   'raftbase-release': 'sdk/embed/process/release-thread.ts',
   'raftbase-passwords': 'server/login/password-thread.ts',
+  'raftbase-archive': 'server/archive/helper/main.ts',
 } as const
 
 /** In NODE_OPTIONS, double quotes protect spaces, and a backslash escapes only inside them. */
@@ -49,6 +52,28 @@ export function startThread(
   } finally {
     if (kept !== given) process.env['NODE_OPTIONS'] = given
   }
+}
+
+/** Starts a process that shares only a message channel with this one. Rejects if it cannot. */
+export async function startProcess(
+  entry: keyof typeof THREAD_ENTRIES,
+  args: readonly string[],
+): Promise<ChildProcess> {
+  const isOther = ['bun', 'deno', 'electron', 'pkg'].some((name) => name in process.versions)
+  // Such an executable may ignore its arguments, and start the whole program again.
+  if (isOther || process.getBuiltinModule('node:sea').isSea()) {
+    throw new Error(`${process.execPath} is not plain Node.js`)
+  }
+  const { spawn } = process.getBuiltinModule('node:child_process')
+  const { NODE_OPTIONS: _options, WATCH_REPORT_DEPENDENCIES: _watch, ...env } = process.env
+  const child = spawn(process.execPath, ['--max-semi-space-size=1', fileOf(entry)!, ...args], {
+    env,
+    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+    serialization: 'advanced',
+    windowsHide: true,
+  })
+  await once(child, 'spawn')
+  return child
 }
 
 export function withoutPreloads(nodeOptions: string): string {

@@ -5,7 +5,7 @@ import type { Worker } from 'node:worker_threads'
 import { pause, systemClock, systemTimers, type TimerHandle } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { Warn } from '../../client/warning-codes.ts'
-import { HANDOVER_MS_MAX } from '../../server/discovery/leaving.ts'
+import { ARCHIVE_INCOMPLETE, HANDOVER_MS_MAX } from '../../server/discovery/leaving.ts'
 import type { Phase, StopCause } from '../../server/discovery/report.ts'
 import { startThread } from '../../server/start-thread.ts'
 import { beforeProcessEnd, sharedCell } from '../embed/process/process-end.ts'
@@ -51,7 +51,12 @@ export class InstanceThread {
 
   /** Throws CONFIG_INVALID if the thread's file is missing. */
   constructor(settings: InstanceSettings, listener: ThreadListener) {
-    this.#data = { ...settings, ended: sharedCell(), lastCopyBeats: sharedCell() }
+    this.#data = {
+      ...settings,
+      ended: sharedCell(),
+      lastCopyBeats: sharedCell(),
+      unarchived: sharedCell(),
+    }
     this.#listener = listener
     this.#start()
     this.#removeHooks = beforeProcessEnd({
@@ -63,7 +68,12 @@ export class InstanceThread {
       stop: () => listener.leave().then(() => this.#ending),
       exiting: () => {
         this.#enter('closed', 'exit')
-        return () => Atomics.load(this.#data.ended, 0) === 1 || !this.#keepsWaiting(warnAtExit)
+        return () => {
+          const hasEnded = Atomics.load(this.#data.ended, 0) === 1
+          const isUnarchived = Atomics.exchange(this.#data.unarchived, 0, 0) === 1
+          if (isUnarchived) warnAtExit('archiveIncomplete', ARCHIVE_INCOMPLETE)
+          return hasEnded || !this.#keepsWaiting(warnAtExit)
+        }
       },
       isLingering: () => this.#isLingering,
     })
@@ -121,6 +131,9 @@ export class InstanceThread {
     this.#listener.replaced(worker)
     if (this.#phase !== 'running') this.#enter(this.#phase, this.#cause)
     worker.on('message', (message: FromInstance) => {
+      if (message.type === 'warning' && message.key === 'archiveIncomplete') {
+        Atomics.store(this.#data.unarchived, 0, 0)
+      }
       if (message.type !== 'ended') return this.#listener.message(message)
       if (message.error !== undefined) this.#listener.failed(deserializeError(message.error))
       // A DNS lookup or a TLS handshake could keep the thread alive for seconds.

@@ -13,6 +13,8 @@ export interface InstanceData extends InstanceSettings {
   readonly ended: Int32Array
   /** The thread keeps incrementing this shared cell while it stays because the data depends on it. */
   readonly lastCopyBeats: Int32Array
+  /** This shared cell is 1 while the program has yet to read that the archive is incomplete. */
+  readonly unarchived: Int32Array
 }
 
 export interface ToInstance {
@@ -25,7 +27,12 @@ export type FromInstance = FromHost | { readonly type: 'ended'; readonly error?:
 const BEAT_MS = 200
 
 const data = workerData as InstanceData
-const send = (message: FromInstance): void => parentPort!.postMessage(message, [])
+
+function send(message: FromInstance): void {
+  const isUnarchived = message.type === 'warning' && message.key === 'archiveIncomplete'
+  if (isUnarchived) Atomics.store(data.unarchived, 0, 1)
+  parentPort!.postMessage(message, [])
+}
 
 async function runThread(): Promise<void> {
   const thread = new InstanceHost(data, send)

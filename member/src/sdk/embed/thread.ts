@@ -25,7 +25,7 @@ import type { FromMember, ToMember } from './port-messages.ts'
 import { startAfterPredecessor } from './predecessor.ts'
 import { revokeAll } from './process/revocation.ts'
 import { serializeError } from './serialized-error.ts'
-import type { FinishRequest } from './sharing/archive-exit.ts'
+import type { ArchiveNotice, FinishRequest } from './sharing/archive-exit.ts'
 import { type HostRequest, SharingHost } from './sharing/host.ts'
 import { startDuties, type UnmanagedThreadData } from './unmanaged/duties.ts'
 import { warnOfLine } from './unmanaged/log-warnings.ts'
@@ -190,6 +190,7 @@ async function runThread(): Promise<void> {
   if (archiveFinished !== undefined) Atomics.store(archiveFinished, 0, 1)
   outbox.flush()
   parts?.end()
+  if (opened.archive !== undefined) port.postMessage('archiveClosed' satisfies ArchiveNotice, [])
   // This lets the thread end. Deno's port has no `close`.
   port.unref()
 }

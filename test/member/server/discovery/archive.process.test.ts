@@ -1,16 +1,19 @@
 // Real programs with RAFTBASE_ARCHIVE lose all their disks (docs/automatic-restore.md).
 
-import { writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { BUNDLED_MEMBER } from '../../../support/bundled-member.ts'
 import { runCommand } from '../../../support/command.ts'
 import { IS_NIGHTLY } from '../../../support/nightly.ts'
 import { hasS3Server, S3_BUCKET, S3_KEYS, startS3Server } from '../../../support/s3-server.ts'
-import { newSecret, Platform } from './platform.ts'
+import { type Instance, newSecret, Platform } from './platform.ts'
 
 const MANNERS = ['close', 'exit', 'unhandled'] as const
 const IN_DIRECTORY = { RAFTBASE_ARCHIVE: './archive', RAFTBASE_VOTERS: '1' }
+const IS_LINUX = process.platform === 'linux'
 const HAS_S3 = hasS3Server('a program that archives to a bucket')
 
 async function inBucket() {
@@ -30,6 +33,19 @@ async function raftbase(platform: Platform, line: string, exitCode = 0): Promise
   const ended = await runCommand(process.execPath, [BUNDLED_MEMBER, ...line.split(' ')], options)
   expect(ended.code, `${ended.stderr}${ended.stdout}`).toBe(exitCode)
   return ended.stdout + ended.stderr
+}
+
+/** Freezes the instance's helper process, as a hung mount does. */
+function hangArchive({ child }: Instance): void {
+  const lists = globSync(`/proc/${child.pid}/task/*/children`).map((file) =>
+    readFileSync(file, 'utf8'),
+  )
+  const helper = Number(lists.join(''))
+  expect(helper).toBeGreaterThan(0)
+  process.kill(helper, 'SIGSTOP')
+  onTestFinished(() => {
+    if (existsSync(`/proc/${helper}`)) process.kill(helper, 'SIGCONT')
+  })
 }
 
 function untilSaid(platform: Platform, text: string): Promise<boolean> {
@@ -82,6 +98,62 @@ test('a lone instance completes its encrypted archive however it ends, and can t
   await platform.expectNothingLost()
   expect(platform.output.match(/It stopped in order/g)).toHaveLength(MANNERS.length + 1)
   expect(platform.output).not.toContain('before the archive is complete')
+})
+
+test.runIf(IS_LINUX)('a directory that hangs holds up no write and no way of ending', async () => {
+  const platform = new Platform()
+  const instances = await platform.start(
+    MANNERS.map((manner) => ({
+      manner,
+      environment: { RAFTBASE_ARCHIVE: `./${manner}`, RAFTBASE_DISCOVER: '' },
+    })),
+  )
+  instances.forEach(hangArchive)
+  await platform.progress()
+  await platform.stop(instances)
+  for (const { stderr } of instances) expect(stderr).toContain('RAFTBASE_ARCHIVE_INCOMPLETE')
+})
+
+test('an instance with data serves beside a bucket that never answers, and names it', async () => {
+  const bucket = createServer((socket) => socket.on('error', () => socket.destroy()).resume())
+  await once(bucket.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void bucket.close())
+  const platform = new Platform()
+  const [first] = await platform.start([{ environment: { RAFTBASE_DISCOVER: '' } }])
+  await platform.stop([first!])
+  const environment = {
+    RAFTBASE_DISCOVER: '',
+    RAFTBASE_ARCHIVE: 's3://silent/app',
+    AWS_ENDPOINT_URL: `http://127.0.0.1:${(bucket.address() as AddressInfo).port}`,
+    AWS_ACCESS_KEY_ID: 'test',
+    AWS_SECRET_ACCESS_KEY: 'test',
+  }
+  await platform.start([{ host: first!.host, environment }])
+  await untilSaid(platform, 'has not answered for 10 seconds')
+  expect(platform.output).toContain('RAFTBASE_ARCHIVE names s3://silent/app')
+})
+
+test.runIf(IS_LINUX)(
+  'with discovery, a crash says that it leaves the archive incomplete',
+  async () => {
+    const platform = new Platform()
+    writeFileSync(
+      join(platform.folder, 'bug.cjs'),
+      `process.on('SIGUSR2', () => { throw new Error('bug') })`,
+    )
+    const environment = { ...IN_DIRECTORY, NODE_OPTIONS: '--require ./bug.cjs' }
+    const [instance] = await platform.start([{ environment }])
+    hangArchive(instance!)
+    expect(await instance!.stop('SIGUSR2')).toBe(1)
+    expect(instance!.stderr.match(/RAFTBASE_ARCHIVE_INCOMPLETE/g)).toHaveLength(1)
+  },
+)
+
+test('a bare name that is no directory is refused, because it may mean a bucket', async () => {
+  const environment = { RAFTBASE_ARCHIVE: 'my-bucket/app', RAFTBASE_DISCOVER: '' }
+  const [instance] = new Platform().launch([{ environment }])
+  expect(await instance!.ended).toBe(1)
+  expect(instance!.stderr).toContain('RAFTBASE_ARCHIVE is ambiguous')
 })
 
 test('a rewind takes instances to a time or a snapshot, and repeats no revision', async () => {

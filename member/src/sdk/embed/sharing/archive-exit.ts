@@ -8,8 +8,12 @@ import { warnAtExit } from '../../warnings.ts'
 import { beforeProcessEnd, untilSet } from '../process/process-end.ts'
 
 const POLL_MS = 20
+/** A bucket gets this long to discard an unfinished upload. Otherwise a later archiver does that. */
+const CLEANUP_MS = 1000
 
 export type FinishRequest = 'finishArchive'
+/** The member has stopped, and only requests to the storage may keep its thread alive. */
+export type ArchiveNotice = 'archiveClosed'
 
 export function finishArchiveBeforeExit(thread: Worker, finished: Int32Array): void {
   let isOver: (() => boolean) | undefined
@@ -30,6 +34,11 @@ export function finishArchiveBeforeExit(thread: Worker, finished: Int32Array): v
       while (!isDone()) await pause(systemTimers, POLL_MS)
     },
     exiting: () => isDone,
+  })
+  thread.on('message', (message: unknown) => {
+    if (message !== ('archiveClosed' satisfies ArchiveNotice)) return
+    const limit = systemTimers.after(CLEANUP_MS, () => void thread.terminate())
+    thread.once('exit', () => limit.cancel())
   })
   thread.once('exit', () => {
     hasReturned = true

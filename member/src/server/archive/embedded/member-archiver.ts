@@ -47,8 +47,8 @@ export class MemberArchiver {
   readonly #refusal = new RaftbaseError('NOT_READY', 'writes wait for the archive: try again')
   #stage: ArchiveStage = 'starting'
   #archiver: Archiver | undefined
-  /** This stays true after `#archiver` is dropped, until its last upload has ended. */
-  #isWriting = false
+  /** This stays set after `#archiver` is dropped, until its last upload has ended. */
+  #writer: Archiver | undefined
   #waitingSinceMs: number | undefined
   #leadingSinceMs: number | undefined
   #restartAtMs = 0
@@ -83,7 +83,7 @@ export class MemberArchiver {
     else if (this.#isTurn(facts, nowMs)) void this.#archive()
     if (stage === 'sealed' && this.#areAllSealed(facts)) this.#archiver?.finish()
     if (nowMs >= this.#checkAtMs) this.#check(facts, nowMs)
-    return { stage, isWriting: this.#isWriting, storedIndex: this.#storedIndex }
+    return { stage, isWriting: this.#writer !== undefined, storedIndex: this.#storedIndex }
   }
 
   /** The archiver makes one last attempt to store the rest of the log. */
@@ -110,7 +110,7 @@ export class MemberArchiver {
   }
 
   #isTurn({ others }: ArchivingFacts, nowMs: number): boolean {
-    if (this.#isWriting || nowMs < this.#restartAtMs) return false
+    if (this.#writer !== undefined || nowMs < this.#restartAtMs) return false
     const isTaken = others.some(({ archiving }) => archiving?.isWriting)
     return !isTaken || nowMs - this.#leadingSinceMs! >= TURN_MS_MAX
   }
@@ -132,14 +132,14 @@ export class MemberArchiver {
     const quieter = { info: atLevel('info'), warn: atLevel('warn'), error: atLevel('error') }
     const own = { source, log: quieter, failsFast: false, isContinuable: true }
     this.#archiver = new Archiver({ ...this.#options, ...own })
-    this.#isWriting = true
+    this.#writer = this.#archiver
     try {
       await this.#archiver.run()
     } catch (err) {
       log.error({ err }, 'the archiver has failed, and starts again')
       this.#restartAtMs = clock.monotonicMs() + RESTART_MS
     }
-    this.#isWriting = false
+    this.#writer = undefined
   }
 
   #check({ others }: ArchivingFacts, nowMs: number): void {
@@ -149,7 +149,10 @@ export class MemberArchiver {
     // Any member may be the next leader, and then needs the log that is not archived yet.
     this.#member.feed.keepAfter(this.#storedIndex)
     const isCovered = !this.#member.leader || others.some(({ archiving }) => archiving?.isWriting)
-    if (this.#archiver !== undefined) this.problems = problemsOf(this.#archiver, this.#stage)
+    // A member that leads again may still wait for an upload of its earlier term.
+    const archiver =
+      this.#archiver ?? (this.#leadingSinceMs === undefined ? undefined : this.#writer)
+    if (archiver !== undefined) this.problems = problemsOf(archiver, this.#stage)
     else this.problems = isCovered ? [] : [NO_ARCHIVER]
   }
 }

@@ -1,23 +1,34 @@
 // Opens a program's archive on the real storage, disk and clock. A member's thread imports this
 // module only if the program has an archive.
 
-import { existsSync } from 'node:fs'
-import { dirname } from 'node:path'
-import { systemClock, systemTimers } from '../../../../../lib/clock.ts'
+import { pause, systemClock, systemTimers } from '../../../../../lib/clock.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
 import type { Warn } from '../../../client/warning-codes.ts'
 import type { ArchiveChoice } from '../../../config/archive-variables.ts'
 import { DiskFileSystem } from '../../../store/wal/disk.ts'
 import { BackupFailure, failureOf } from '../../backup/failure.ts'
+import { isExplicitPath } from '../../backup/location.ts'
+import type { StorageContext } from '../../backup/storage.ts'
 import { diskCapacityOf } from '../../boot/disk-space.ts'
-import { keepsDisk } from '../../discovery/volume.ts'
+import { HelperStore } from '../helper/helper-store.ts'
 import { readKeyFile } from '../keys.ts'
 import { openArchiveStore } from '../open-store.ts'
+import type { ArchiveStore } from '../ports.ts'
+import { StallGuard } from '../stall-guard.ts'
 import { EmbeddedArchive } from './embedded-archive.ts'
 import { invalid, inVariables, readArchiveSettings } from './settings.ts'
 
 /** No timeline has this name, so its listing is one short request. */
 const PROBED_FOLDER = '0000000000000000-0/'
+const PROBE_MS = 10_000
+/** A name that may mean a bucket counts as a directory if its lookup hangs for this long. */
+const LOOKUP_MS = 3000
+
+interface Opening {
+  readonly choice: ArchiveChoice
+  readonly context: StorageContext
+  readonly warn: Warn
+}
 
 export interface OpenedArchive {
   readonly archive: EmbeddedArchive
@@ -34,24 +45,63 @@ export async function openArchive(
   const closing = new AbortController()
   const { signal } = closing
   const context = { signal, warn: (detail: string) => log.warn({ detail }, 'storage warning') }
-  if (location.kind === 'file' && !keepsDisk(nearestExisting(location.path))) {
-    const message = `${choice.field} names ${location.path}, which will not outlast this container: mount a volume there that all instances share, or use a bucket`
-    warn('temporaryArchive', message)
-  }
+  const opening = { choice, context, warn }
+  const close = (): void =>
+    closing.abort(new BackupFailure('INTERRUPTED', 'the program stops', { remedy: 'start it' }))
   try {
     const keys = keyFile === undefined ? [] : readKeyFile(keyFile)
-    const store = await openArchiveStore(location, { ...storage, ...context })
-    store.list(PROBED_FOLDER).catch((error: unknown) => {
-      if (!signal.aborted)
-        warn('archiveUnusable', `${choice.field} ${whyUnusable(failureOf(error))}`)
-    })
+    const store =
+      location.kind === 'file'
+        ? await openDirectory(location.path, opening)
+        : await openArchiveStore(location, { ...storage, ...context })
+    void probe(store, opening)
     const system = { fs: new DiskFileSystem(), clock: systemClock, timers: systemTimers, freeBytes }
     const archive = new EmbeddedArchive({ ...system, store, keys, policy, log, warn })
-    const stopped = new BackupFailure('INTERRUPTED', 'the program stops', { remedy: 'start it' })
-    return { archive, close: () => closing.abort(stopped) }
+    return { archive, close }
   } catch (error) {
+    close()
     throw error instanceof BackupFailure ? invalid(choice.field, whyUnusable(error)) : error
   }
+}
+
+async function openDirectory(path: string, opening: Opening): Promise<ArchiveStore> {
+  const { choice, context, warn } = opening
+  const { field, text } = choice
+  const onFallback = (cause: string): void => {
+    const message = `${field} is used without a helper process (${cause}), so this program stops if the mount of ${path} hangs: remove that cause, or use a bucket`
+    warn('archive/noHelper', message)
+  }
+  const store = new HelperStore(path, { ...context, timers: systemTimers, onFallback })
+  const mustExist = !isExplicitPath(text) && text !== path
+  const ambiguous = `is ambiguous: write s3://${text} for a bucket, or ./${text} for a directory`
+  const examined = store.examine().catch((error: unknown) => warnOfFailure(error, opening))
+  if (mustExist) {
+    const answered = new AbortController()
+    const facts = await Promise.race([examined, pause(systemTimers, LOOKUP_MS, answered.signal)])
+    answered.abort()
+    if (facts?.exists === false) throw invalid(field, ambiguous)
+  }
+  const warnOfPlace = async (): Promise<void> => {
+    const facts = await examined
+    if (mustExist && facts?.exists === false) warn('archive/ambiguous', `${field} ${ambiguous}`)
+    const message = `${field} names ${path}, which will not outlast this container: mount a volume there that all instances share, or use a bucket`
+    if (facts?.isKept === false) warn('temporaryArchive', message)
+  }
+  void warnOfPlace()
+  return new StallGuard(store, systemTimers)
+}
+
+/** Warns long before a request to a silent storage fails. It never rejects. */
+async function probe(store: ArchiveStore, opening: Opening): Promise<void> {
+  const message = `${opening.choice.field} names ${store.location}, which has not answered for ${PROBE_MS / 1000} seconds: check that storage, and its mount or the connection to it. A cluster that has data serves meanwhile, and one without data waits`
+  const timer = systemTimers.after(PROBE_MS, () => opening.warn('archiveUnusable/silent', message))
+  await store.list(PROBED_FOLDER).catch((error: unknown) => warnOfFailure(error, opening))
+  timer.cancel()
+}
+
+function warnOfFailure(error: unknown, { choice, context, warn }: Opening): void {
+  if (context.signal.aborted) return
+  warn('archiveUnusable', `${choice.field} ${whyUnusable(failureOf(error))}`)
 }
 
 function whyUnusable({ message, remedy }: BackupFailure): string {
@@ -60,8 +110,4 @@ function whyUnusable({ message, remedy }: BackupFailure): string {
 
 async function freeBytes(directory: string): Promise<number | undefined> {
   return (await diskCapacityOf(directory))?.freeBytes
-}
-
-function nearestExisting(path: string): string {
-  return existsSync(path) || dirname(path) === path ? path : nearestExisting(dirname(path))
 }

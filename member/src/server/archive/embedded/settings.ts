@@ -1,6 +1,5 @@
 // Reads the settings of a program's archive, from the variables that `raftbase archive` reads too.
 
-import { existsSync } from 'node:fs'
 import { sep } from 'node:path'
 import { variable } from '../../../../../lib/config/config.ts'
 import {
@@ -17,7 +16,6 @@ import {
   ADDRESSINGS,
   type ArchiveLocation,
   ENCRYPTIONS,
-  isExplicitPath,
   parseArchiveLocation,
   parseEndpoint,
   parseLocalPath,
@@ -78,12 +76,6 @@ function readLocation({ field, text }: ArchiveChoice, dataDir: string): ArchiveL
   }
   if (parsed.value.kind === 's3') return parsed.value
   const { path } = parsed.value
-  if (!isExplicitPath(text) && text !== path && !existsSync(path)) {
-    throw invalid(
-      field,
-      `is ambiguous: write s3://${text} for a bucket, or ./${text} for a directory`,
-    )
-  }
   if (!`${path}${sep}`.startsWith(`${dataDir}${sep}`)) return parsed.value
   throw invalid(
     field,

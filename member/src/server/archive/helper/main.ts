@@ -1,0 +1,17 @@
+// The entry point of the helper process of an archive in a directory. It ends with its program.
+
+import type { LinkMessage } from './link.ts'
+import { serveDirectory } from './methods.ts'
+
+/** An ordinary exit would wait for a system call that hangs. */
+function end(): void {
+  process.kill(process.pid, 'SIGKILL')
+}
+
+// systemd, PM2 and nodemon signal all of a program's processes, and the archive is completed after that.
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2']) process.on(signal, () => undefined)
+
+const send = (message: LinkMessage): void => void process.send!(message)
+process.on('disconnect', end).on('error', end)
+process.on('message', serveDirectory(process.argv[2]!, send, new AbortController().signal))
+if (!process.connected) end()
