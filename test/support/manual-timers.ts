@@ -37,6 +37,11 @@ export class ManualTimers implements Timers, Clock {
     queueMicrotask(callback)
   }
 
+  /** Moves the clock as a blocked event loop would. The next `advance` fires the overdue timers. */
+  block(ms: number): void {
+    this.#nowMs += ms
+  }
+
   /** Fires the timers that are due within `ms`, in order. */
   advance(ms: number): void {
     const endMs = this.#nowMs + ms

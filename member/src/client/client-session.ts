@@ -105,7 +105,7 @@ export class ClientSession implements BatchLimits {
 
   /** Reports each call of a sealed batch to the host, and never rejects. */
   async send(batch: Batch): Promise<void> {
-    const { clock } = this.#sender
+    const clock = this.#sender.realClock
     const isLogged = batch.forms.includes('write')
     const sequence = isLogged ? this.#nextSequence++ : 0
     const session = (this.#session ??= this.#newSession())
@@ -183,7 +183,7 @@ export class ClientSession implements BatchLimits {
       calls,
       placed,
     })
-    return this.#sender.channel.call(BATCH_PATH, writer.finish(), {
+    return this.#sender.attempt(BATCH_PATH, writer.finish(), {
       timeoutMs: timerMsOf(timeoutAtMs - this.#sender.clock.monotonicMs()),
       isRepeatable: failures === 0 || bytes <= SMALL_BYTES,
       isLastOfTurn: true,
@@ -250,7 +250,7 @@ export class ClientSession implements BatchLimits {
   /** No batch was applied within `idleMs`, so a younger one can be sent in a new session. */
   #forgotten({ batch, session, begun }: Flight, idleMs: number): void {
     if (this.#session === session) this.#session = undefined
-    const { clock } = this.#sender
+    const clock = this.#sender.realClock
     // The monotonic clock stands still while the machine sleeps.
     const ageMs = Math.max(clock.monotonicMs() - begun.monotonicMs, clock.wallMs() - begun.wallMs)
     const details = { reason: 'sessionForgotten' }

@@ -5,6 +5,7 @@ import { RpcClient, SYSTEM_DEPENDENCIES } from './rpc-client.ts'
 import type { Credentials } from './credentials.ts'
 import { Http2Channel } from './http2-channel.ts'
 import { type Account, withLogin } from './login.ts'
+import { runningTimes } from './running-time.ts'
 
 export interface Access {
   readonly credentials?: Credentials
@@ -21,7 +22,7 @@ export function dial(
 ): RpcClient {
   // A random first endpoint spreads many programs over the members.
   const first = systemPrng().next(endpoints.length)
-  const { timers } = dependencies
+  const { timers } = runningTimes(dependencies)
   const channel = new Http2Channel({ endpoints, credentials, timers, first })
   return new RpcClient(withLogin(channel, account, dependencies), dependencies)
 }

@@ -58,6 +58,7 @@ const HTTP_REFUSALS: Readonly<Record<number, keyof typeof CODES>> = {
 interface ChannelOptions {
   readonly endpoints: readonly string[]
   readonly credentials: Credentials
+  /** A program's client passes the timers of its running time. */
   readonly timers: Timers
   /** The index of the endpoint to try first. */
   readonly first: number
@@ -400,8 +401,14 @@ class Connection {
       if (call.maybeSend(request, opened === undefined))
         opened?.((next) => call.maybeSend(next, false))
     }
-    if (mustWait) this.#unsent.add(send)
-    else send()
+    if (!mustWait) send()
+    else if (!this.wasOpen || timeoutMs === undefined) this.#unsent.add(send)
+    else {
+      // The member's timeout runs from the headers on. If a pause of the program has used it up, the
+      // message stays here, so that the call is certainly not applied and can be retried.
+      const lateAtMs = systemClock.monotonicMs() + timeoutMs
+      this.#unsent.add(() => (systemClock.monotonicMs() < lateAtMs ? send() : call.end(LATE)))
+    }
     this.token = token
     this.watchdog.wake()
     return call

@@ -15,6 +15,7 @@ import type {
   SendOptions,
 } from './channel.ts'
 import { errorOf, mayHaveHappened } from './failures.ts'
+import { runningTimes, type Times } from './running-time.ts'
 
 const AUTHENTICATE_PATH = '/etcdserverpb.Auth/Authenticate'
 /** The timeout of one login attempt, which all waiting calls share. */
@@ -53,7 +54,7 @@ type Login = string | Reply
 class LoginChannel implements Channel {
   readonly #channel: Channel
   readonly #account: Account
-  readonly #dependencies: ClientDependencies
+  readonly #running: Times
   #token: string | undefined
   /** The calls that wait for a login. It is undefined while no login is in progress. */
   #waiting: Set<(login: Login) => void> | undefined
@@ -61,7 +62,7 @@ class LoginChannel implements Channel {
   constructor(channel: Channel, account: Account, dependencies: ClientDependencies) {
     this.#channel = channel
     this.#account = account
-    this.#dependencies = dependencies
+    this.#running = runningTimes(dependencies)
   }
 
   get isClosed(): boolean {
@@ -81,7 +82,7 @@ class LoginChannel implements Channel {
   }
 
   async call(path: string, request: Uint8Array, options: SendOptions): Promise<Reply> {
-    const { clock } = this.#dependencies
+    const { clock } = this.#running
     const begunMs = clock.monotonicMs()
     const token = this.#token ?? (await this.#waitForLogin(options))
     if (typeof token !== 'string') return { ...token, isDirect: true }
@@ -150,7 +151,7 @@ class LoginChannel implements Channel {
         resolve(login)
       }
       const giveUp = (): void => finish({ status: LOGIN_LATE })
-      const { timers } = this.#dependencies
+      const { timers } = this.#running
       const limit = timeoutMs === undefined ? undefined : timers.after(timeoutMs, giveUp)
       signal?.addEventListener('abort', giveUp, { once: true })
       waiting.add(finish)

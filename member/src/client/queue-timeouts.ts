@@ -10,8 +10,6 @@ import type { Warn } from './warning-codes.ts'
 
 /** Answers to other calls extend a call's timeout for at most this long. */
 export const BACKLOG_MS_MAX = 60_000
-/** A timer that is this late shows that the program was blocked, and may have unread answers. */
-const BLOCKED_MS = 250
 /** A shorter wait is not worth a mention in an error. */
 const MENTIONED_MS = 100
 const WARNING_PERIOD_MS = 60_000
@@ -123,7 +121,6 @@ export class QueueTimeouts {
     const progressAtMs = this.#progressAtMs(call)
     call.timer = undefined
     this.#extend(call, progressAtMs)
-    if (nowMs - dueMs >= BLOCKED_MS) this.#extend(call, nowMs + BLOCKED_MS - call.silenceMs)
     if (call.timeoutAtMs > Math.max(nowMs, dueMs)) return this.limit(call, nowMs)
     const isAnswering = nowMs - progressAtMs < (call.silenceMs || nowMs - call.madeAtMs) / 2
     const error = isAnswering

@@ -2,7 +2,7 @@
 // keys go through `queue`. The library's own requests, such as lease renewals, never wait there.
 
 import { Backoff, type BackoffLimits } from '../../../lib/backoff.ts'
-import { type Clock, systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
+import { type Clock, pause, systemClock, systemTimers, type Timers } from '../../../lib/clock.ts'
 import type { RaftbaseError } from '../../../lib/errors.ts'
 import { type Prng, randomId, systemPrng } from '../../../lib/prng.ts'
 import { AbortListeners } from './abort-listeners.ts'
@@ -13,6 +13,7 @@ import type { KeyRange } from './key-order.ts'
 import { Sender, TIMEOUT_MS, timerMsOf } from './sender.ts'
 import type { Method } from './methods.ts'
 import { ReadLimiter } from './read-limiter.ts'
+import { type MeteredTimes, runningTimes, SYSTEM_PAUSES, type Times } from './running-time.ts'
 import type { TimeObserver } from './time-observer.ts'
 import { UnfinishedWrites } from './unfinished-writes.ts'
 import type { Warn } from './warning-codes.ts'
@@ -23,9 +24,7 @@ import { WriteGate, type WriteHold } from './write-gate.ts'
 export { closedError, TIMEOUT_MS } from './sender.ts'
 
 /** The clock, timers and ID source of a client. A simulation supplies its own. */
-export interface ClientDependencies {
-  readonly clock: Clock
-  readonly timers: Timers
+export interface ClientDependencies extends MeteredTimes {
   /** Returns a unique ID. */
   readonly newId: () => string
   /** Randomizes the delays between retries. The default has a fixed seed. */
@@ -39,10 +38,13 @@ export interface ClientDependencies {
 export const SYSTEM_DEPENDENCIES: ClientDependencies = {
   clock: systemClock,
   timers: systemTimers,
+  pauses: SYSTEM_PAUSES,
   newId: randomId,
   prng: systemPrng(),
   endOfTurn,
 }
+
+export const SYSTEM_RUNNING_TIMES = runningTimes(SYSTEM_DEPENDENCIES)
 
 /** A lease that a client's writes with the same TTL share, where the server has no deadlines. */
 export interface SharedLease {
@@ -67,6 +69,8 @@ export class RpcClient {
         options: CallOptions,
       ) => Promise<void> | undefined)
     | undefined
+  /** Timeouts use these. `clock`, `timers` and `pause` also count the program's pauses. */
+  readonly running: Times
   readonly queue: CallQueue
   readonly unfinished: UnfinishedWrites
   readonly abortListeners = new AbortListeners()
@@ -81,11 +85,12 @@ export class RpcClient {
   constructor(channel: Channel, dependencies: ClientDependencies) {
     this.#channel = channel
     this.#dependencies = dependencies
+    this.running = runningTimes(dependencies)
     this.watchCalls = new WatchCalls(channel, dependencies.timers)
     this.watchRetries = watchRetries(channel, dependencies.timers)
-    this.#gate = new WriteGate(dependencies.timers)
+    this.#gate = new WriteGate(this.running.timers)
     this.#sender = new Sender(channel, dependencies)
-    this.unfinished = new UnfinishedWrites(dependencies.timers)
+    this.unfinished = new UnfinishedWrites(this.running.timers)
     this.queue = new CallQueue({
       ...dependencies,
       sender: this.#sender,
@@ -102,6 +107,10 @@ export class RpcClient {
 
   get timers(): Timers {
     return this.#dependencies.timers
+  }
+
+  get pauses(): MeteredTimes['pauses'] {
+    return this.#dependencies.pauses
   }
 
   get timeObserver(): TimeObserver | undefined {
@@ -134,7 +143,7 @@ export class RpcClient {
     request: Request,
     { signal, timeoutMs = TIMEOUT_MS, isLocal }: Omit<SendOptions, 'token' | 'isRepeatable'> = {},
   ): Promise<Response> {
-    const timeoutAtMs = this.clock.monotonicMs() + timeoutMs
+    const timeoutAtMs = this.running.clock.monotonicMs() + timeoutMs
     const bytes = method.encode(request)
     if (method.isRead !== true && !this.#gate.isOpen) {
       await this.#gate.pass(timerMsOf(timeoutMs) ?? Infinity, signal)
@@ -164,7 +173,7 @@ export class RpcClient {
 
   /** Resolves after `delayMs`, or as soon as `signal` aborts. */
   pause(delayMs: number, signal?: AbortSignal): Promise<void> {
-    return this.#sender.pause(delayMs, signal)
+    return pause(this.timers, delayMs, signal)
   }
 
   /**

@@ -7,7 +7,7 @@ import { defined } from '../../../lib/defined.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { CODES } from '../net/grpc/status.ts'
-import type { Channel } from './channel.ts'
+import type { Channel, Reply, SendOptions } from './channel.ts'
 import { becauseLeaderless, errorOf, reworded } from './failures.ts'
 import type { Method } from './methods.ts'
 import {
@@ -17,6 +17,7 @@ import {
   leavesDoubt,
   mayHideCopy,
 } from './retries.ts'
+import { type MeteredTimes, type PauseMeter, runningTimes } from './running-time.ts'
 
 /** The default timeout of a request. */
 export const TIMEOUT_MS = 10_000
@@ -28,7 +29,7 @@ const BACKOFF = { baseMs: 20, maxMs: 500 }
 export interface Outgoing<Response = unknown> {
   readonly method: Method<never, Response>
   readonly bytes: Uint8Array
-  /** The end of its timeout, on the monotonic clock. */
+  /** The end of its timeout, in running time. */
   readonly timeoutAtMs: number
   readonly signal: AbortSignal | undefined
   readonly isLocal?: boolean | undefined
@@ -36,18 +37,31 @@ export interface Outgoing<Response = unknown> {
 
 export class Sender {
   readonly channel: Channel
+  /** This clock and these timers keep running time. */
   readonly clock: Clock
   readonly timers: Timers
+  readonly realClock: Clock
   readonly prng: Prng
+  readonly #pauses: PauseMeter | undefined
 
-  constructor(
-    channel: Channel,
-    { clock, timers, prng }: Pick<Sender, 'clock' | 'timers'> & { readonly prng?: Prng },
-  ) {
+  constructor(channel: Channel, parts: MeteredTimes & { readonly prng?: Prng }) {
+    const { clock, timers } = runningTimes(parts)
     this.channel = channel
     this.clock = clock
     this.timers = timers
-    this.prng = prng ?? new SeededPrng(1)
+    this.realClock = parts.clock
+    this.prng = parts.prng ?? new SeededPrng(1)
+    this.#pauses = parts.pauses
+  }
+
+  /** Makes one attempt. Pauses are measured meanwhile, although the channel may set no timer. */
+  attempt(path: string, request: Uint8Array, options: SendOptions): Promise<Reply> {
+    const reply = this.channel.call(path, request, options)
+    if (this.#pauses !== undefined) {
+      this.#pauses.hold()
+      reply.then(this.#pauses.release, this.#pauses.release)
+    }
+    return reply
   }
 
   /** Sends the call as a request of its own. */
@@ -59,7 +73,7 @@ export class Sender {
       signal?.throwIfAborted()
       const timeoutMs = timerMsOf(timeoutAtMs - this.clock.monotonicMs())
       const options = { timeoutMs, signal, isLocal, isRepeatable: method.isRead, isLastOfTurn }
-      const reply = await this.channel.call(method.path, bytes, options)
+      const reply = await this.attempt(method.path, bytes, options)
       if (reply.status.code === CODES.ok) return method.decode(reply.message ?? new Uint8Array(0))
       signal?.throwIfAborted()
       const error = errorOf(reply)

@@ -1,5 +1,6 @@
 // Shares the timeout and the signal of one call among the requests that it takes.
 
+import { pause } from '../../../lib/clock.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { type RpcClient, TIMEOUT_MS } from '../client/rpc-client.ts'
 import type { CallOptions } from '../client/channel.ts'
@@ -20,12 +21,12 @@ export class CallTimeout {
     const { timeoutMs = TIMEOUT_MS, signal } = options
     this.#silenceMs = silenceMsOf(options)
     this.#rpc = rpc
-    this.#endMs = rpc.clock.monotonicMs() + timeoutMs
+    this.#endMs = rpc.running.clock.monotonicMs() + timeoutMs
     this.#signal = signal
   }
 
   get leftMs(): number {
-    return this.#endMs - this.#rpc.clock.monotonicMs()
+    return this.#endMs - this.#rpc.running.clock.monotonicMs()
   }
 
   /** These are the options for the next request. */
@@ -38,7 +39,7 @@ export class CallTimeout {
    * remaining steps get the same extension as a waiting call.
    */
   extended(): this {
-    this.#endMs = Math.max(this.#endMs, this.#rpc.clock.monotonicMs() + this.#silenceMs)
+    this.#endMs = Math.max(this.#endMs, this.#rpc.running.clock.monotonicMs() + this.#silenceMs)
     return this
   }
 
@@ -61,7 +62,7 @@ export class CallTimeout {
         }
         isInDoubt ||= mayHaveHappened(error)
       }
-      await this.#rpc.pause(RETRY_MS, this.#signal)
+      await pause(this.#rpc.running.timers, RETRY_MS, this.#signal)
     }
   }
 }

@@ -5,6 +5,7 @@ import { CallTimeout } from './call-timeout.ts'
 import { type Change, changesOf, checkWatchOptions, type WatchOptions } from './changes.ts'
 import type { CallOptions } from '../client/channel.ts'
 import type { Access } from '../client/dial.ts'
+import type { ProgramTimes } from '../client/running-time.ts'
 import { ExitRelease } from './embed/process/exit-release.ts'
 import type { HeldLock } from './held-lock.ts'
 import type { Value } from './entry.ts'
@@ -100,6 +101,11 @@ export class Cluster {
   /** @internal True from the call of `close` on. */
   get isClosing(): boolean {
     return this.#rpc.isClosing
+  }
+
+  /** @internal An adapter takes its time from here, so that a simulation controls it. */
+  get times(): ProgramTimes {
+    return this.#rpc
   }
 
   /** @internal Makes `close` wait for an operation that has writes left to make. */

@@ -7,6 +7,7 @@
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { type RpcClient, TIMEOUT_MS } from '../client/rpc-client.ts'
 import type { CallOptions } from '../client/channel.ts'
+import { longPause } from './signals.ts'
 
 /** A transaction may make this many attempts even after its timeout, since its function may be slow. */
 const ATTEMPTS_MIN = 100
@@ -15,8 +16,6 @@ const ATTEMPTS_MIN = 100
  * be waiting for one of them.
  */
 const TURN_MS_MAX = 250
-/** A timer cannot wait longer than this. */
-const WAIT_MS_MAX = 2 ** 31 - 1
 
 /** A queue for each contended key. Its first transaction has the turn, and an abort wakes another. */
 export type ConflictQueues = Map<string, Set<AbortController>>
@@ -37,7 +36,7 @@ export class Retries implements Disposable {
     this.#queues = queues
     this.#signal = options.signal
     this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS
-    this.#startedMs = rpc.clock.monotonicMs()
+    this.#startedMs = rpc.running.clock.monotonicMs()
   }
 
   /** Runs the transaction's function. */
@@ -57,7 +56,7 @@ export class Retries implements Disposable {
    * known. Rejects with CONDITION_FAILED if it must give up, or with the reason of the signal.
    */
   async afterConflict(key: Uint8Array | undefined): Promise<'atOnce' | 'queued'> {
-    const { clock } = this.#rpc
+    const { clock } = this.#rpc.running
     const nowMs = clock.monotonicMs()
     const isLate = nowMs - this.#startedMs >= this.#timeoutMs
     if (++this.#conflictCount >= ATTEMPTS_MIN && isLate) throw this.#tooManyConflicts()
@@ -65,7 +64,7 @@ export class Retries implements Disposable {
     const turn = this.#join(Buffer.from(key).toString('latin1'))
     if (turn.aborted) return 'atOnce'
     const woken = this.#signal === undefined ? turn : AbortSignal.any([turn, this.#signal])
-    await this.#rpc.pause(Math.min(this.#timeoutMs - this.#queuedMs, WAIT_MS_MAX), woken)
+    await longPause(this.#rpc.running, this.#timeoutMs - this.#queuedMs, woken)
     this.#signal?.throwIfAborted()
     this.#queuedMs += clock.monotonicMs() - nowMs
     if (!turn.aborted) throw this.#tooManyConflicts()

@@ -276,7 +276,7 @@ export class LockManager {
   async #abortAtTimeout(wait: Wait, waiting: AbortController): Promise<void> {
     const { timeoutMs = Infinity } = wait.options
     if (timeoutMs === Infinity) return
-    await longPause(this.#rpc, timeoutMs, waiting.signal)
+    await longPause(this.#rpc.running, timeoutMs, waiting.signal)
     if (waiting.signal.aborted) return
     const { claim, queued, lastError } = wait
     const [reason, explanation] = this.#obstacle(queued, lastError)

@@ -1,6 +1,7 @@
 // Helpers for cancellable waits. None of them leaves a listener on a long-lived signal.
 
-import type { RpcClient } from '../client/rpc-client.ts'
+import { pause } from '../../../lib/clock.ts'
+import type { Times } from '../client/running-time.ts'
 
 /** Node.js fires a timer with a longer delay at once. */
 export const TIMER_MS_MAX = 2 ** 31 - 1
@@ -31,13 +32,13 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
   })
 }
 
-/** Acts as `rpc.pause` for a delay of any length, and sets no timer if it is not positive. */
+/** Acts as `pause` for a delay of any length, and sets no timer if it is not positive. */
 export async function longPause(
-  rpc: RpcClient,
+  { timers }: Times,
   delayMs: number,
   signal: AbortSignal,
 ): Promise<void> {
   for (let leftMs = delayMs; leftMs > 0 && !signal.aborted; leftMs -= TIMER_MS_MAX) {
-    await rpc.pause(Math.min(leftMs, TIMER_MS_MAX), signal)
+    await pause(timers, Math.min(leftMs, TIMER_MS_MAX), signal)
   }
 }

@@ -136,6 +136,14 @@ test('a write at a frozen member has an unknown outcome once the others serve a 
   ])
 })
 
+test('a write that waits for a probe stays unsent if the program blocks past its timeout', async () => {
+  const { timers, call } = await setUp()
+  timers.advance(2 * TICK_MS)
+  const write = call('/write', { timeoutMs: 10 })
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
+  expect((await write).status).toMatchObject({ code: 14, isUndone: true })
+})
+
 test('a write after a pause never reaches a frozen member, so it can be retried (guarantee 4)', async () => {
   const { a, timers, call } = await setUp()
   timers.advance(2 * TICK_MS)

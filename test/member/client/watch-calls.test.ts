@@ -44,7 +44,12 @@ function setUp(member = new ApplyingMember()) {
     },
     close() {},
   }
-  const rpc = new RpcClient(channel, { ...SYSTEM_DEPENDENCIES, clock: timers, timers })
+  const rpc = new RpcClient(channel, {
+    ...SYSTEM_DEPENDENCIES,
+    clock: timers,
+    timers,
+    pauses: undefined,
+  })
   rpc.warn = (_key, message) => void warnings.add(message)
   const cluster = new Cluster(rpc, 'test')
   const follow = (options: WatchOptions) => collect(cluster.watch(options))

@@ -24,7 +24,7 @@ async function start(level: number) {
   program.intercept = (method, send) =>
     level < 4 && method === 'Batch' ? send() : rpc.pause(ROUND_MS).then(send)
   const options = { adapter: 'test', prefix: 'a', consequence: '', logger: { info: warn, warn } }
-  const breaker = new CircuitBreaker(cluster, { ...options, timeoutMs: 1200 }, rpc.clock)
+  const breaker = new CircuitBreaker(cluster, { ...options, timeoutMs: 1200 })
   const set = (key: string) => breaker.run((call) => cluster.kv.put(key, '', call))
   return { program, kv: cluster.kv, warnings, set }
 }

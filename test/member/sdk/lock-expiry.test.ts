@@ -51,7 +51,7 @@ const SILENT: Channel = {
 
 test('a holder detects by its own clock that the lock may be lost, however long its member is silent', async () => {
   const timers = new ManualTimers()
-  const dependencies = { ...SYSTEM_DEPENDENCIES, clock: timers, timers }
+  const dependencies = { ...SYSTEM_DEPENDENCIES, clock: timers, timers, pauses: undefined }
   const cluster = new Cluster(new RpcClient(SILENT, dependencies), 'test')
   const { signal } = await new Promise<Held>((resolve, reject) => {
     const work = async (held: Held): Promise<void> => {

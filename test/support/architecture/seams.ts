@@ -53,6 +53,7 @@ export const SEAMS: readonly Seam[] = [
       'lib/clock.ts',
       'lib/telemetry/process-metrics.ts',
       'member/src/client/end-of-turn.ts',
+      'member/src/client/running-time.ts',
       'member/src/server/console/page/',
       'member/src/sdk/adapters/bullmq/store/host.ts',
       'member/src/sdk/testing/real-time.ts',

@@ -2,7 +2,7 @@
 // times out starts a probe, which is a read that needs a majority. The circuit is open for as long
 // as the probe fails. The adapter decides what a failure means to its library.
 
-import { type Clock, systemClock } from '../../../../lib/clock.ts'
+import type { Clock } from '../../../../lib/clock.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import type { CallOptions } from '../../client/channel.ts'
 import { isTransient } from '../../client/failures.ts'
@@ -49,10 +49,10 @@ export class CircuitBreaker {
   #isOutageReported = false
   #lastCallMs = 0
 
-  constructor(cluster: ClusterSource, options: BreakerOptions, clock: Clock = systemClock) {
-    this.handle = new ClusterHandle(options.adapter, cluster, clock)
+  constructor(cluster: ClusterSource, options: BreakerOptions) {
+    this.handle = new ClusterHandle(options.adapter, cluster)
     this.#options = options
-    this.#clock = clock
+    this.#clock = this.handle.times.running.clock
     this.handle.onSettled((failure) => failure && this.#reportFailure(failure))
   }
 

@@ -1,25 +1,27 @@
 // Lets an adapter take the promise from `openCluster`, as a CommonJS program must when it creates
 // its stores while modules load. Calls wait for that promise, and then start in their own order.
 
-import { type Clock, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { invariant } from '../../../../lib/assert.ts'
+import { SYSTEM_DEPENDENCIES, SYSTEM_RUNNING_TIMES } from '../../client/rpc-client.ts'
+import type { ProgramTimes } from '../../client/running-time.ts'
 import type { Cluster } from '../cluster.ts'
 import { checkArgument } from '../options.ts'
 import { CLUSTER, type ClusterSource } from './adapter-options.ts'
 
 const WAITING_MAX = 10_000
+const SYSTEM_TIMES = { ...SYSTEM_DEPENDENCIES, running: SYSTEM_RUNNING_TIMES }
 
 export class ClusterHandle {
-  readonly #clock: Clock
+  readonly times: ProgramTimes
   readonly #waiting = new Set<() => void>()
   #cluster: Cluster | undefined
   #failure: RaftbaseError | undefined
 
-  constructor(adapter: string, source: ClusterSource, clock: Clock = systemClock) {
-    this.#clock = clock
+  constructor(adapter: string, source: ClusterSource) {
     if ('then' in source) void this.#open(adapter, source)
     else this.#cluster = source
+    this.times = this.#cluster?.times ?? SYSTEM_TIMES
   }
 
   /** This may be read only once the cluster is open, as it is for the work of `whenOpen`. */
@@ -53,14 +55,15 @@ export class ClusterHandle {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
     if (this.#waiting.size >= WAITING_MAX)
       return Promise.reject(notOpen(`${WAITING_MAX} calls`, { reason: 'backlog' }))
-    const endMs = this.#clock.monotonicMs() + timeoutMs
-    const run = async () => this.whenOpen(Math.max(1, endMs - this.#clock.monotonicMs()), work)
+    const { clock, timers } = this.times.running
+    const endMs = clock.monotonicMs() + timeoutMs
+    const run = async () => this.whenOpen(Math.max(1, endMs - clock.monotonicMs()), work)
     return new Promise((resolve, reject) => {
       const start = (): void => {
         timer.cancel()
         resolve(run())
       }
-      const timer = systemTimers.after(timeoutMs, () => {
+      const timer = timers.after(timeoutMs, () => {
         this.#waiting.delete(start)
         reject(notOpen(`${Math.round(timeoutMs)} ms`))
       })

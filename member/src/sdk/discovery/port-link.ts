@@ -3,9 +3,11 @@
 
 import type { Worker } from 'node:worker_threads'
 import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
+import type { Clock } from '../../../../lib/clock.ts'
 import { SerialTable } from '../../../../lib/serial-table.ts'
 import type { Listener, Reply, SendOptions, StreamingCall } from '../../client/channel.ts'
 import type { ClientDependencies } from '../../client/rpc-client.ts'
+import { runningTimes } from '../../client/running-time.ts'
 import type { Link } from '../../client/silence-failover.ts'
 import { Watchdog } from '../../client/watchdog.ts'
 import { CODES, status, type Status } from '../../net/grpc/status.ts'
@@ -24,7 +26,7 @@ const SILENT: Status = {
   details: { reason: 'memberSilent' },
 }
 
-export type Times = Pick<ClientDependencies, 'clock' | 'timers' | 'endOfTurn'>
+export type Times = Pick<ClientDependencies, 'clock' | 'timers' | 'pauses' | 'endOfTurn'>
 
 interface LinkOwner {
   onTick(): void
@@ -51,7 +53,7 @@ export class PortLink implements Link {
   /** The auth token of the latest call. */
   token: string | undefined
   readonly #port: PortChannel
-  readonly #times: Times
+  readonly #runningClock: Clock
   readonly #owner: LinkOwner
   readonly #calls = new SerialTable<LinkCall>()
   #lastId = 0
@@ -61,11 +63,10 @@ export class PortLink implements Link {
 
   constructor(thread: Pick<Worker, 'postMessage'>, times: Times, owner: LinkOwner) {
     this.#port = new PortChannel(thread, times.endOfTurn)
-    this.#times = times
+    this.#runningClock = runningTimes(times).clock
     this.#owner = owner
     this.watchdog = new Watchdog(this, times.timers, () => {
-      const nowMs = times.clock.monotonicMs()
-      for (const call of this.#calls.values()) if (nowMs >= call.lateAtMs) this.#ended(call, LATE)
+      this.#endLateCalls()
       owner.onTick()
     })
   }
@@ -141,7 +142,7 @@ export class PortLink implements Link {
   }
 
   #begin(request: PortRequest, kind: LinkCall['kind'], listener: Listener): LinkCall {
-    const lateAtMs = this.#times.clock.monotonicMs() + (request.timeoutMs ?? Infinity) + GRACE_MS
+    const lateAtMs = this.#runningClock.monotonicMs() + (request.timeoutMs ?? Infinity) + GRACE_MS
     const call: LinkCall = {
       id: ++this.#lastId,
       request,
@@ -165,6 +166,16 @@ export class PortLink implements Link {
       message: (bytes) => call.listener.message(bytes),
       ended: (ending) => this.#ended(call, ending),
     })
+  }
+
+  #endLateCalls(): void {
+    let nowMs: number | undefined
+    for (const call of this.#calls.values()) {
+      // Reading the clock for an idle stream would keep the pause meter ticking.
+      if (call.lateAtMs === Infinity) continue
+      nowMs ??= this.#runningClock.monotonicMs()
+      if (nowMs >= call.lateAtMs) this.#ended(call, LATE)
+    }
   }
 
   #ended(call: LinkCall, ending: Status): void {

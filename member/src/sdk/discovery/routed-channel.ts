@@ -5,7 +5,12 @@
 import type { Worker } from 'node:worker_threads'
 import { systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { systemPrng } from '../../../../lib/prng.ts'
-import { type ClientDependencies, RpcClient, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
+import {
+  type ClientDependencies,
+  RpcClient,
+  SYSTEM_DEPENDENCIES,
+  SYSTEM_RUNNING_TIMES,
+} from '../../client/rpc-client.ts'
 import type { Channel, Listener, Reply, SendOptions, StreamingCall } from '../../client/channel.ts'
 import type { Access } from '../../client/dial.ts'
 import { Http2Channel } from '../../client/http2-channel.ts'
@@ -140,7 +145,8 @@ export function routedChannel(
 ): RoutedChannel {
   const credentials = { ...tls, ...ANY_HOST }
   const first = systemPrng().next(FIRST_ENDPOINT_RANGE)
-  const network = new Http2Channel({ endpoints: [], credentials, timers: systemTimers, first })
+  const { timers } = SYSTEM_RUNNING_TIMES
+  const network = new Http2Channel({ endpoints: [], credentials, timers, first })
   const access = { credentials, account }
   return new RoutedChannel({ network, access, dependencies: SYSTEM_DEPENDENCIES, source })
 }
@@ -153,7 +159,7 @@ export function locatingChannel(
 ): RoutedChannel {
   if (hasGuessableSecret) warn('guessableSecret', GUESSABLE_SECRET)
   return routedChannel(tls, account, (onRoute) => {
-    const network = new HttpsDiscovery(tls)
+    const network = new HttpsDiscovery(tls, undefined, SYSTEM_RUNNING_TIMES.timers)
     const times = { clock: systemClock, timers: systemTimers }
     const locator = new Locator({ names, network, warn, onRoute, ...times })
     return () => {

@@ -154,11 +154,11 @@ async function* chunksOf(rpc: RpcClient, options: SnapshotOptions): AsyncGenerat
   let arrived = Promise.withResolvers<void>()
   const wake = (): void => arrived.resolve()
   let isLate = false
-  const timeout = new Alarm(rpc, () => {
+  const timeout = new Alarm(rpc.running, () => {
     isLate = true
     wake()
   })
-  timeout.set(rpc.clock.monotonicMs() + timeoutMs)
+  timeout.set(rpc.running.clock.monotonicMs() + timeoutMs)
   const call = rpc.listen(SNAPSHOT_PATH, new Uint8Array(0), {
     isLocal: true,
     message: (bytes) => {

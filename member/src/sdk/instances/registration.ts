@@ -127,7 +127,7 @@ export class Registration {
 
   /** Lets a program that has just started find itself in the list. Returns the time that is left. */
   async waitForFirstAttempt({ signal, timeoutMs = TIMEOUT_MS }: CallOptions): Promise<number> {
-    const { clock } = this.#rpc
+    const { clock } = this.#rpc.running
     const begunMs = clock.monotonicMs()
     await this.#changed.until(
       () => this.#running === undefined || this.#hasTried,
@@ -279,7 +279,7 @@ export class Registration {
     const request = newRangeRequest({ key: this.#key })
     while (!signal.aborted) {
       const isOutdated = (): boolean => this.#storedVersion !== this.#version
-      await this.#changed.until(isOutdated, signal, 1000 * this.#ttlSeconds)
+      await this.#changed.until(isOutdated, signal, 1000 * this.#ttlSeconds, this.#rpc)
       try {
         if (!isOutdated()) {
           const { kvs } = await this.#rpc.call(RANGE, request, { signal })

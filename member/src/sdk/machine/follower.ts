@@ -72,13 +72,13 @@ export class Follower {
   /** Resolves once the state includes every command that was acknowledged to any program. */
   async catchUp(options: CallOptions): Promise<void> {
     const { rpc, storage, signal, fail } = this.#parts
-    const timeoutAtMs = rpc.clock.monotonicMs() + (options.timeoutMs ?? Infinity)
+    const timeoutAtMs = rpc.running.clock.monotonicMs() + (options.timeoutMs ?? Infinity)
     signal.throwIfAborted()
     const known = this.storedLog.counter
     const { revision, counter } = await storage.newest(this.storedLog.format, options)
     if (!continues(known, counter)) fail(this.#replaced())
     const leftMs =
-      options.timeoutMs === undefined ? ARRIVAL_MS : timeoutAtMs - rpc.clock.monotonicMs()
+      options.timeoutMs === undefined ? ARRIVAL_MS : timeoutAtMs - rpc.running.clock.monotonicMs()
     if (await this.waiters.until(() => this.#seenRevision >= revision, leftMs, options.signal))
       return
     throw rpc.timeoutError(NOT_ARRIVED)

@@ -307,7 +307,7 @@ export class Machine<State, Command, Result> {
   async #upgrade(options: CallOptions): Promise<void> {
     checkOptions('upgrade', options, CALL_VALIDATORS)
     this.#aborter.signal.throwIfAborted()
-    const { clock } = this.#rpc
+    const { clock } = this.#rpc.running
     const timeoutAtMs = clock.monotonicMs() + (options.timeoutMs ?? UPGRADE_MS)
     if (this.format !== 2) await this.#checkpoints.withFreeSpace(() => this.#beginFormat2(options))
     await this.#follower.catchUp(options).catch((cause: unknown) => {

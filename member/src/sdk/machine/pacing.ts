@@ -1,7 +1,9 @@
 // Timers and waits for a state machine, and the pacing with which it shares the event loop with its
 // program. All time comes from the RPC client, so that a simulation can control it.
 
+import { pause } from '../../../../lib/clock.ts'
 import type { RpcClient } from '../../client/rpc-client.ts'
+import type { Times } from '../../client/running-time.ts'
 
 /** The machine yields to its program after this much work. */
 const SLICE_MS = 8
@@ -10,14 +12,14 @@ const DELAY_MS_MAX = 2 ** 31 - 1
 
 /** A timer that can be moved. For a very distant time it rings early. */
 export class Alarm {
-  readonly #rpc: RpcClient
+  readonly #times: Times
   readonly #ring: () => void
   #aborter: AbortController | undefined
   /** The monotonic time at which it rings, or Infinity. */
   atMs = Infinity
 
-  constructor(rpc: RpcClient, ring: () => void) {
-    this.#rpc = rpc
+  constructor(times: Times, ring: () => void) {
+    this.#times = times
     this.#ring = ring
   }
 
@@ -35,8 +37,8 @@ export class Alarm {
   }
 
   async #wait(signal: AbortSignal): Promise<void> {
-    const delayMs = Math.ceil(this.atMs - this.#rpc.clock.monotonicMs())
-    await this.#rpc.pause(Math.max(0, Math.min(delayMs, DELAY_MS_MAX)), signal)
+    const delayMs = Math.ceil(this.atMs - this.#times.clock.monotonicMs())
+    await pause(this.#times.timers, Math.max(0, Math.min(delayMs, DELAY_MS_MAX)), signal)
     if (signal.aborted) return
     this.atMs = Infinity
     this.#ring()
@@ -91,8 +93,8 @@ export class Waiters {
     const check = (): void => {
       if (this.#signal.aborted || signal?.aborted === true || holds()) resolve()
     }
-    const alarm = new Alarm(this.#rpc, resolve)
-    alarm.set(this.#rpc.clock.monotonicMs() + timeoutMs)
+    const alarm = new Alarm(this.#rpc.running, resolve)
+    alarm.set(this.#rpc.running.clock.monotonicMs() + timeoutMs)
     this.#waiting.add(check)
     signal?.addEventListener('abort', check)
     await promise

@@ -60,7 +60,7 @@ export class Proposer {
 
   constructor(options: ProposerOptions) {
     this.#options = options
-    this.#expiry = new Alarm(options.rpc, () => this.#expire())
+    this.#expiry = new Alarm(options.rpc.running, () => this.#expire())
     options.signal.addEventListener('abort', () => {
       const reason: unknown = options.signal.reason
       for (const { reject } of this.#queue) reject(reason)
@@ -134,7 +134,7 @@ export class Proposer {
       if (this.#unsettled.size === 0) this.#expiry.clear()
       settle(value)
     }
-    const timeoutAtMs = this.#options.rpc.clock.monotonicMs() + timeoutMs
+    const timeoutAtMs = this.#options.rpc.running.clock.monotonicMs() + timeoutMs
     const proposal: Proposal = {
       line,
       timeoutAtMs,
@@ -229,14 +229,14 @@ export class Proposer {
     let { headRevision } = append
     let isInDoubt = false
     for (let waiting = batch; waiting.length > 0; waiting = this.#waitingOf(batch)) {
-      const startMs = rpc.clock.monotonicMs()
+      const startMs = rpc.running.clock.monotonicMs()
       const untilMs = Math.min(startMs + TIMEOUT_MS, ...waiting.map((one) => one.timeoutAtMs))
       // A refusal would reorder the concurrent entries of format 1, so only retries are guarded.
       const isGuarded = isInDoubt || append.counter !== undefined
       const attempt: Append = { ...append, headRevision: isGuarded ? headRevision : undefined }
       try {
         const appended = await checkpoints.withFreeSpace(() =>
-          storage.append(attempt, untilMs - rpc.clock.monotonicMs()),
+          storage.append(attempt, untilMs - rpc.running.clock.monotonicMs()),
         )
         if (appended.type === 'written') return appended.revision
         if (appended.type === 'newHead' && !isInDoubt) {
@@ -258,7 +258,7 @@ export class Proposer {
           return undefined
         }
         await rpc.pause(PAUSE_MS, signal)
-        const nowMs = rpc.clock.monotonicMs()
+        const nowMs = rpc.running.clock.monotonicMs()
         for (const one of waiting) if (one.timeoutAtMs <= nowMs) one.reject(error)
       }
     }
@@ -271,7 +271,7 @@ export class Proposer {
     if (batch === undefined) return
     try {
       const timeoutAtMs = Math.max(...batch.map((one) => one.timeoutAtMs))
-      await follower.arrival(revision, timeoutAtMs - rpc.clock.monotonicMs())
+      await follower.arrival(revision, timeoutAtMs - rpc.running.clock.monotonicMs())
       if (this.#sent.has(key)) throw skipped('has been')
     } catch (error) {
       for (const { reject } of this.claim(key) ?? []) reject(error)
@@ -279,7 +279,7 @@ export class Proposer {
   }
 
   #expire(): void {
-    const nowMs = this.#options.rpc.clock.monotonicMs()
+    const nowMs = this.#options.rpc.running.clock.monotonicMs()
     let nextMs = Infinity
     for (const { timeoutAtMs, reject } of this.#queue) {
       if (timeoutAtMs > nowMs) nextMs = Math.min(nextMs, timeoutAtMs)

@@ -22,6 +22,11 @@ const HEARTBEAT_MS = 1000
 const BEATS_PER_CONFIRMATION = 10
 /** A heartbeat or a write waits this long, which outlasts an election. */
 const WAIT_MS = 2000
+/**
+ * A heartbeat ends this long after the last at the latest, unless the program pauses. The copy
+ * misses changes during a pause, so this limit is in real time.
+ */
+const SILENCE_MS_MAX = HEARTBEAT_MS + WAIT_MS
 /** A revision whose changes take longer than this has probably changed nothing in the prefix. */
 const EVENT_WAIT = { baseMs: 10, maxMs: 320 }
 /** The pause after an error that needs a person. */
@@ -43,6 +48,8 @@ export class Follower {
   /** It counts the reasons to think that the copy is behind. A confirmation clears earlier ones. */
   #doubts = 1
   #doubtsCleared = 0
+  /** The time of the last heartbeat, or Infinity once its age has raised a doubt. */
+  #beatAtMs = Infinity
   #isComparing = false
 
   constructor(rpc: RpcClient, prefix: string, maxBytes: number) {
@@ -54,6 +61,7 @@ export class Follower {
   }
 
   get isCurrent(): boolean {
+    this.#doubtIfSilent()
     return this.#doubts === this.#doubtsCleared
   }
 
@@ -87,9 +95,9 @@ export class Follower {
   /** Resolves once the copy includes `revision` or has stopped being current. Never rejects. */
   async reach(revision: number, { signal, timeoutMs = WAIT_MS }: CallOptions = {}): Promise<void> {
     if (!this.#includes(revision) && this.#state !== 'failed' && signal?.aborted !== true) {
-      const { timers, abortListeners } = this.#rpc
+      const { running, abortListeners } = this.#rpc
       const { promise, resolve } = Promise.withResolvers<void>()
-      const timer = timers.after(Math.ceil(Math.min(timeoutMs, WAIT_MS)), resolve)
+      const timer = running.timers.after(Math.ceil(Math.min(timeoutMs, WAIT_MS)), resolve)
       abortListeners.add(signal, resolve)
       this.#waits.set(resolve, revision)
       void this.#compareWhileQuiet()
@@ -103,6 +111,7 @@ export class Follower {
 
   /** Catches up with the store's present revision, which makes the copy current. Never rejects. */
   async confirm(): Promise<void> {
+    this.#renewBeat()
     const doubts = this.#doubts
     const revision = await this.#readRevision()
     if (revision !== undefined) await this.reach(revision)
@@ -155,9 +164,22 @@ export class Follower {
     while (await this.#changed.until(() => this.#state === 'watching', this.ended)) {
       const isDue = ++beats % BEATS_PER_CONFIRMATION === 0 || !this.isCurrent
       await (isDue ? this.confirm() : this.#readRevision())
+      if (!isDue && !this.isCurrent) continue
       const doubts = this.#doubts
-      await this.#changed.until(() => this.#doubts > doubts, this.ended, HEARTBEAT_MS)
+      this.#renewBeat()
+      await this.#changed.until(() => this.#doubts > doubts, this.ended, HEARTBEAT_MS, this.#rpc)
     }
+  }
+
+  #renewBeat(): void {
+    this.#doubtIfSilent()
+    this.#beatAtMs = this.#rpc.clock.monotonicMs()
+  }
+
+  #doubtIfSilent(): void {
+    if (this.#rpc.clock.monotonicMs() - this.#beatAtMs <= SILENCE_MS_MAX) return
+    this.#beatAtMs = Infinity
+    this.#doubt()
   }
 
   async #readRevision(): Promise<number | undefined> {

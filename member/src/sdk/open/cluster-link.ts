@@ -8,7 +8,12 @@ import type { ClientSettings, ClientStatus } from '../../../../lib/contracts/cli
 import { defined } from '../../../../lib/defined.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { systemPrng } from '../../../../lib/prng.ts'
-import { RpcClient, closedError, SYSTEM_DEPENDENCIES } from '../../client/rpc-client.ts'
+import {
+  RpcClient,
+  closedError,
+  SYSTEM_DEPENDENCIES,
+  SYSTEM_RUNNING_TIMES,
+} from '../../client/rpc-client.ts'
 import { type Credentials, credentialsIn } from '../../client/credentials.ts'
 import type { Access } from '../../client/dial.ts'
 import { Http2Channel } from '../../client/http2-channel.ts'
@@ -92,7 +97,7 @@ export class ClusterLink implements Access {
     const channel = new Http2Channel({
       endpoints: settings.endpoints,
       credentials: this.credentials,
-      timers: systemTimers,
+      timers: SYSTEM_RUNNING_TIMES.timers,
       first: systemPrng().next(FIRST_ENDPOINT_RANGE),
     })
     this.#channel = channel

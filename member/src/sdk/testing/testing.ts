@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { types } from 'node:util'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { randomId } from '../../../../lib/prng.ts'
+import { SYSTEM_PAUSES } from '../../client/running-time.ts'
 import { type MemberLogger, mustLog } from '../embed/logger.ts'
 import type { MemberSettings } from '../embed/settings.gen.ts'
 import { checkOptions, type Validators } from '../options.ts'
@@ -62,7 +63,13 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   const time = new OffsetClock()
   if (now !== undefined) time.move(now.getTime() - time.wallMs())
   const work = new TimedWork(time)
-  const dependencies = { clock: time, timers: realTimers, newId: randomId, timeObserver: work }
+  const dependencies = {
+    clock: time,
+    timers: realTimers,
+    pauses: SYSTEM_PAUSES,
+    newId: randomId,
+    timeObserver: work,
+  }
   const directory = await mkdtemp(join(tmpdir(), 'raftbase-test-'))
   let block: PortBlock | undefined
   let members: TestMembers | undefined

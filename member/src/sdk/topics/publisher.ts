@@ -57,7 +57,7 @@ export class Publisher {
       const onAbort = (): void => pending.settle({ error: signal?.reason })
       const pending: Pending = {
         bytes,
-        timeoutAtMs: this.#rpc.clock.monotonicMs() + timeoutMs,
+        timeoutAtMs: this.#rpc.running.clock.monotonicMs() + timeoutMs,
         writeTimeoutAtMs: undefined,
         settle: (outcome) => {
           if (!queue.delete(pending)) return
@@ -71,7 +71,7 @@ export class Publisher {
       const timer =
         timeoutMs > TIMER_MS_MAX
           ? undefined
-          : this.#rpc.timers.after(timeoutMs, () => this.#timeOut(pending))
+          : this.#rpc.running.timers.after(timeoutMs, () => this.#timeOut(pending))
       signal?.addEventListener('abort', onAbort)
       queue.add(pending)
       this.#queuedBytes += bytes.length + OVERHEAD_BYTES
@@ -117,7 +117,7 @@ export class Publisher {
   #write(topic: string, batch: readonly Pending[]): Promise<number> {
     const endMs = Math.max(...batch.map(({ timeoutAtMs }) => timeoutAtMs))
     for (const pending of batch) pending.writeTimeoutAtMs = endMs
-    const timeoutMs = endMs - this.#rpc.clock.monotonicMs()
+    const timeoutMs = endMs - this.#rpc.running.clock.monotonicMs()
     const messages = batch.map(({ bytes }) => bytes)
     return this.#writer.write(topic, messages, new CallTimeout(this.#rpc, { timeoutMs }))
   }
@@ -125,7 +125,7 @@ export class Publisher {
   #requeue(batch: readonly Pending[]): void {
     for (const pending of batch) {
       pending.writeTimeoutAtMs = undefined
-      if (pending.timeoutAtMs <= this.#rpc.clock.monotonicMs()) this.#timeOut(pending)
+      if (pending.timeoutAtMs <= this.#rpc.running.clock.monotonicMs()) this.#timeOut(pending)
     }
   }
 

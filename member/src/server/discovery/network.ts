@@ -8,7 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Agent as Pool, createServer, request, type Server } from 'node:https'
 import { isIP } from 'node:net'
 import { hostname } from 'node:os'
-import { systemTimers } from '../../../../lib/clock.ts'
+import { systemTimers, type Timers } from '../../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { listenHost } from '../../../../lib/net/listen.ts'
 import { sharedLookup } from '../../store/transport/socket.ts'
@@ -39,15 +39,17 @@ export interface Listening {
 export class HttpsDiscovery implements DiscoveryNetwork {
   readonly #pool: Pool
   readonly #own: Listening | undefined
+  readonly #timers: Timers
   readonly #lookup = sharedLookup()
   readonly #dns = new Resolver({ timeout: ASK_MS, tries: 1 })
   readonly #stacks = new Map<string, DualStack>()
   #isClosed = false
 
-  constructor(tls: InstanceTls, own?: Listening) {
+  constructor(tls: InstanceTls, own?: Listening, timers = systemTimers) {
     const trust = { ...tls, ...ANY_HOST, allowPartialTrustChain: true }
     this.#pool = new Pool({ ...trust, keepAlive: true, maxCachedSessions: 0 })
     this.#own = own
+    this.#timers = timers
   }
 
   /** This uses the system's resolver, which knows search domains and /etc/hosts. */
@@ -134,7 +136,7 @@ export class HttpsDiscovery implements DiscoveryNetwork {
     const { host, port } = splitAddress(address)
     const target = { host, port: port + PORT_OFFSETS.discovery, path, method: 'POST' }
     const sent = request({ ...target, agent: this.#pool })
-    const timer = systemTimers.after(timeoutMs, () => {
+    const timer = this.#timers.after(timeoutMs, () => {
       sent.destroy(new RaftbaseError('TIMEOUT', `${address} did not answer in time`))
     })
     try {

@@ -15,7 +15,7 @@ function scene() {
   const log = (_fields: object, message: string): void => void lines.push(message)
   const options = { adapter: 'test', prefix: 'a/', consequence: 'calls fail' }
   const logger = { info: log, warn: log }
-  const breaker = new CircuitBreaker(program.cluster, { ...options, logger }, program.rpc.clock)
+  const breaker = new CircuitBreaker(program.cluster, { ...options, logger })
   const network = { isDown: false, sent: [] as string[] }
   program.intercept = async (method, send) => {
     network.sent.push(method)

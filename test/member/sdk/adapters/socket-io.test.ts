@@ -32,6 +32,9 @@ async function startServer(member: ApplyingMember, options: Partial<ServerOption
 
 async function startServers(options: Partial<ServerOptions> = {}) {
   const member = new ApplyingMember({ level: 3 })
+  // The adapters run on the member's clock, and the sockets in real time.
+  const ticker = setInterval(() => member.timers.advance(10), 10)
+  onTestFinished(() => clearInterval(ticker))
   const [a, b] = await Promise.all([startServer(member, options), startServer(member, options)])
   await expect.poll(() => a.io.sockets.adapter.serverCount()).toBe(2)
   return { member, a, b }

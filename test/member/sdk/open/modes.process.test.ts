@@ -1,4 +1,4 @@
-// One program runs in every mode of docs/embedding.md#modes, through an outage.
+// One program runs in every mode of docs/embedding.md#modes, through a pause and an outage.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -62,6 +62,12 @@ test('every mode says whether it can serve, reports changes, and saves snapshots
   await expect
     .poll(async () => (await client.members()).filter(({ isLearner }) => !isLearner))
     .toHaveLength(3)
+
+  for (const { child } of programs) child.stdin!.write('\n')
+  for (const program of programs) {
+    await program.until('the end of the pause', () => program.stdout.includes('unblocked'))
+    expect(program.stdout).toContain('unblocked: written')
+  }
 
   const majority = [...others, ...platform.running]
   for (const { child } of majority) child!.kill('SIGSTOP')

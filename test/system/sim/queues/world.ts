@@ -3,6 +3,7 @@
 
 import { isDeepStrictEqual, inspect } from 'node:util'
 import { SeededPrng } from '../../../../lib/prng.ts'
+import { PauseMeter } from '../../../../member/src/client/running-time.ts'
 import type { Rules } from '../../../../member/src/sdk/adapters/bullmq/store/batch.ts'
 import { Host } from '../../../../member/src/sdk/adapters/bullmq/store/host.ts'
 import { layoutOf } from '../../../../member/src/sdk/adapters/bullmq/store/layout.ts'
@@ -112,11 +113,13 @@ export class QueueWorld {
     const after = (delayMs: number, callback: () => void) =>
       world.schedule({ delayMs, run: () => world.act(callback) })
     const logger = { info() {}, warn: (_: object, text: string) => void this.warnings.push(text) }
+    const clock = { monotonicMs: () => world.nowMs, wallMs: () => Math.floor(world.nowMs) }
+    const pauses = new PauseMeter({ monotonicMs: () => clock.monotonicMs(), after })
     const host = new Host(
-      new ClusterHandle('test', { kv: kv as Keys, watch } as Cluster),
+      new ClusterHandle('test', { kv: kv as Keys, times: { pauses }, watch } as Cluster),
       { name: LAYOUT.name, timeoutMs, logger },
       {
-        clock: { monotonicMs: () => world.nowMs, wallMs: () => Math.floor(world.nowMs) },
+        clock,
         timers: { after, endOfTurn: (callback) => void after(0, callback) },
         prng: this.prng,
         newId: () => `id${++this.#idCount}`,

@@ -2,12 +2,13 @@
 // outcome unknown. That includes a touch, which is not idempotent: a delayed first attempt can give
 // a newer value the earlier lifetime. It cannot change a value or bring a deleted session back.
 
-import { systemClock } from '../../../../../lib/clock.ts'
+import { type Clock, systemClock } from '../../../../../lib/clock.ts'
 import { hasCode } from '../../../../../lib/errors.ts'
 import type { CallOptions } from '../../../client/channel.ts'
 import type { Entry } from '../../entry.ts'
 import type { Keys } from '../../keys.ts'
 import { checkArgument, NAME } from '../../options.ts'
+import type { ClusterHandle } from '../cluster-handle.ts'
 import { isCloseEnough, type Lifetime } from './lifetime.ts'
 import {
   differOnlyInExpiry,
@@ -41,11 +42,14 @@ export interface SeenDeadline {
 /** One object serves one call of the store, whose timeout all attempts share. */
 export class SessionKeys {
   readonly #kv: Keys
+  /** Dates do not come from this clock, because the session libraries compare them with `Date`. */
+  readonly #clock: Clock
   readonly #prefix: string
   readonly #call: () => CallOptions
 
-  constructor(kv: Keys, prefix: string, call: () => CallOptions) {
-    this.#kv = kv
+  constructor({ cluster, times }: ClusterHandle, prefix: string, call: () => CallOptions) {
+    this.#kv = cluster.kv
+    this.#clock = times.clock
     this.#prefix = prefix
     this.#call = call
   }
@@ -57,7 +61,7 @@ export class SessionKeys {
   ): Promise<{ session: StoredSession; seen: SeenDeadline } | undefined> {
     const key = this.#keyOf(id)
     const options = this.#call()
-    const atMs = systemClock.monotonicMs()
+    const atMs = this.#clock.monotonicMs()
     const [{ value }, expiry] = await Promise.all([
       this.#kv.get(key, options),
       this.#kv.expiry(key, options),

@@ -104,7 +104,10 @@ export class SessionStore extends EventEmitter {
     this.#isTouchEnabled = options.disableTouch !== true
     const report = { adapter: 'raftbase/session', consequence: 'requests with a session fail' }
     this.#breaker = new CircuitBreaker(cluster, { prefix, timeoutMs, logger, ...report })
-    this.#saves = new MergedSaves(systemClock, timeoutMs ?? ADAPTER_TIMEOUT_MS)
+    this.#saves = new MergedSaves(
+      this.#breaker.handle.times.running.clock,
+      timeoutMs ?? ADAPTER_TIMEOUT_MS,
+    )
   }
 
   /**
@@ -315,7 +318,7 @@ export class SessionStore extends EventEmitter {
     const write = this.#writeOf(session, { restarts: true, mayRoll: true })
     const seen = this.#seen.get(session)
     if (seen !== undefined && this.#storedIds.get(session) === id) {
-      const ageMs = systemClock.monotonicMs() - seen.atMs
+      const ageMs = this.#breaker.handle.times.clock.monotonicMs() - seen.atMs
       if (ageMs < SEEN_MS_MAX && isCloseEnough(seen.leftMs - ageMs, write)) return
     }
     this.#seen.delete(session)
@@ -390,7 +393,7 @@ export class SessionStore extends EventEmitter {
   }
 
   #keysFor(call: () => CallOptions): SessionKeys {
-    return new SessionKeys(this.#breaker.handle.cluster.kv, this.#prefix, call)
+    return new SessionKeys(this.#breaker.handle, this.#prefix, call)
   }
 }
 

@@ -1,11 +1,12 @@
 // Connects one Socket.IO server to the others. All of its namespaces share one subscription and one
 // heartbeat, so a dynamic namespace costs the cluster nothing and knows the other servers at once.
 
-import { pause, systemClock, systemTimers } from '../../../../../lib/clock.ts'
+import { pause } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import { randomId } from '../../../../../lib/prng.ts'
 import { TIMEOUT_MS } from '../../../client/rpc-client.ts'
 import type { CallOptions } from '../../../client/channel.ts'
+import type { ProgramTimes } from '../../../client/running-time.ts'
 import { messagesOf, prefixOf, PUBLISHER_ID_LENGTH } from '../../topics/layout.ts'
 import { ADAPTER_TIMEOUT_MS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'
 import { CircuitBreaker } from '../circuit-breaker.ts'
@@ -43,9 +44,10 @@ export class Link {
   readonly id = randomId()
   readonly #topic: string
   readonly timeoutMs: number
+  readonly times: ProgramTimes
   readonly #listener: LinkListener
   readonly #breaker: CircuitBreaker
-  readonly #peers = new Peers()
+  readonly #peers: Peers
   readonly #asking = new Set<Promise<void>>()
   readonly #closed = new AbortController()
   /** The time at which the first hello was written. */
@@ -62,6 +64,8 @@ export class Link {
       consequence: "events reach only this server's clients",
       isQuietOnClose: true,
     })
+    this.times = this.#breaker.handle.times
+    this.#peers = new Peers(this.times.running.timers)
     // The subscription has to precede the first hello, or it could miss the answers.
     this.#breaker.handle.onSettled((failure) => {
       if (failure !== undefined) return this.#closed.abort()
@@ -77,8 +81,8 @@ export class Link {
   /** Resolves once the other servers have had the time to answer this one's hello. */
   async discovered(): Promise<void> {
     const greetedAtMs = this.#greetedAtMs ?? (await this.#breaker.run((call) => this.#beat(call)))
-    const leftMs = greetedAtMs + DISCOVERY_MS - systemClock.monotonicMs()
-    if (leftMs > 0) await pause(systemTimers, leftMs, this.#closed.signal)
+    const leftMs = greetedAtMs + DISCOVERY_MS - this.times.running.clock.monotonicMs()
+    if (leftMs > 0) await pause(this.times.running.timers, leftMs, this.#closed.signal)
   }
 
   /** Yields the envelopes of the revisions [low, high). The topic must have a message at `high`. */
@@ -86,7 +90,7 @@ export class Link {
     const prefix = prefixOf(this.#topic)
     const late = new AbortController()
     const message = 'a socket was not recovered, because its events were not read within timeoutMs'
-    const timer = systemTimers.after(this.timeoutMs, () =>
+    const timer = this.times.running.timers.after(this.timeoutMs, () =>
       late.abort(new RaftbaseError('TIMEOUT', message)),
     )
     try {
@@ -157,7 +161,7 @@ export class Link {
     if (this.#closed.signal.aborted) throw closedError()
     const bytes = this.encode({ kind: 'message', namespace }, body)
     // Without a wait, the request keeps its place among this server's messages.
-    const sinceMs = systemClock.monotonicMs() - (this.#greetedAtMs ?? Infinity)
+    const sinceMs = this.times.running.clock.monotonicMs() - (this.#greetedAtMs ?? Infinity)
     if (sinceMs < DISCOVERY_MS) await this.discovered()
     if (this.#peers.count === 0) return
     const collected = this.#peers.collect(requestId, items, timeoutMs)
@@ -183,7 +187,7 @@ export class Link {
   async #beat(options: CallOptions): Promise<number> {
     const kind = this.#greetedAtMs === undefined ? 'hello' : 'alive'
     await this.post(this.encode({ kind }), options)
-    this.#greetedAtMs ??= systemClock.monotonicMs()
+    this.#greetedAtMs ??= this.times.running.clock.monotonicMs()
     return this.#greetedAtMs
   }
 
@@ -194,7 +198,7 @@ export class Link {
       await this.#beat(options).catch((error: unknown) => {
         if (!this.#closed.signal.aborted) this.report(error)
       })
-      await pause(systemTimers, HEARTBEAT_MS, this.#closed.signal)
+      await pause(this.times.timers, HEARTBEAT_MS, this.#closed.signal)
     }
   }
 
@@ -218,7 +222,7 @@ export class Link {
         if (signal.aborted) return
         this.report(error)
       }
-      await pause(systemTimers, RESUBSCRIBE_MS, this.#closed.signal)
+      await pause(this.times.timers, RESUBSCRIBE_MS, this.#closed.signal)
     }
   }
 

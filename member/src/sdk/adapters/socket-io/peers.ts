@@ -3,7 +3,7 @@
 // A server counts as gone once the topic has carried several of our own heartbeats and nothing from
 // it. No clock decides that, so an outage or a pause of this process removes no server.
 
-import { systemTimers } from '../../../../../lib/clock.ts'
+import type { Timers } from '../../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 
 /** At one heartbeat a second, a crash is noticed before a request's five seconds are over. */
@@ -31,6 +31,11 @@ export class Peers {
   /** The number of our heartbeats since each server's last message. */
   readonly #silences = new Map<string, number>()
   readonly #requests = new Map<string, Request>()
+  readonly #timers: Timers
+
+  constructor(timers: Timers) {
+    this.#timers = timers
+  }
 
   get count(): number {
     return this.#silences.size
@@ -67,7 +72,7 @@ export class Peers {
         if (error === undefined) resolve()
         else reject(error)
       }
-      const timer = systemTimers.after(timeoutMs, () => end(unanswered(awaited.size, timeoutMs)))
+      const timer = this.#timers.after(timeoutMs, () => end(unanswered(awaited.size, timeoutMs)))
       this.#requests.set(requestId, { awaited, items, end })
     })
   }

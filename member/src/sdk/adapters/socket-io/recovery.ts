@@ -6,7 +6,6 @@
 // events of server S up to its number 7.
 
 import { type ClusterMessage, MessageType, type Session } from 'socket.io-adapter'
-import { systemClock, systemTimers } from '../../../../../lib/clock.ts'
 import { Backlog, type Position, type Posted } from './backlog.ts'
 import { decodeEnvelope, type Envelope, EVENT_PACKET, type Header } from './envelope.ts'
 import type { Link } from './link.ts'
@@ -97,7 +96,7 @@ export class Recovery {
   }
 
   persist(namespace: string, session: SavedSession): void {
-    const untilMs = systemClock.wallMs() + this.#durationMs
+    const untilMs = this.#link.times.clock.wallMs() + this.#durationMs
     const joins = [...(this.#joins.get(session.sid) ?? [])]
     this.#post('session', namespace, { pid: session.pid, session, joins, untilMs })
   }
@@ -107,18 +106,19 @@ export class Recovery {
     const [, server, ...digits] = OFFSET.exec(text) ?? []
     if (server === undefined || !/^[\w-]{1,64}$/.test(pid)) return undefined
     const [number, revision, index] = digits.map(Number) as [number, number, number]
-    const endMs = systemClock.monotonicMs() + this.#link.timeoutMs
+    const { clock, timers } = this.#link.times.running
+    const endMs = clock.monotonicMs() + this.#link.timeoutMs
     const claim = this.#post('claim', namespace, { pid })
     if (!(await this.#hasReturned(claim))) return undefined
-    await this.#backlog.extendTo(revision, () => systemClock.monotonicMs() > endMs)
+    await this.#backlog.extendTo(revision, () => clock.monotonicMs() > endMs)
     // Socket.IO connects the socket some microtasks after the result. No event may come in between.
-    await new Promise<void>((resolve) => systemTimers.endOfTurn(resolve))
+    await new Promise<void>((resolve) => timers.endOfTurn(resolve))
     const offset = { server, number, revision, index }
     const items = this.#backlog.after(offset).map(({ item }) => item)
     const steps = items.filter((item) => item.pid === pid && item.namespace === namespace)
     const own = steps.findIndex((item) => item.from === this.#link.id && item.number === claim)
     const { session, joins = [], untilMs = 0 } = steps[own - 1] ?? {}
-    if (session === undefined || untilMs < systemClock.wallMs()) return undefined
+    if (session === undefined || untilMs < clock.wallMs()) return undefined
     if (hasGap(items, offset)) return undefined
     this.#joins.set(session.sid, new Map(joins))
     return { ...session, missedPackets: this.#missed(namespace, session, offset) }
@@ -159,7 +159,7 @@ export class Recovery {
         this.#claims.delete(claim)
         resolve(hasReturned)
       }
-      const timer = systemTimers.after(this.#link.timeoutMs, () => end(false))
+      const timer = this.#link.times.running.timers.after(this.#link.timeoutMs, () => end(false))
       this.#claims.set(claim, () => end(true))
     })
   }

@@ -1,5 +1,5 @@
 // A program that does not know in which mode it runs. It prints each change of its readiness, saves
-// a snapshot whenever it becomes ready, and closes at the end of its input.
+// a snapshot whenever it becomes ready, blocks at each input, and closes at the end of its input.
 
 import { once } from 'node:events'
 import { createRequire } from 'node:module'
@@ -26,8 +26,23 @@ async function report({ isReady }: Library.ClusterState): Promise<void> {
   console.log('saved')
 }
 
-cluster.events.on('change', (state) => void report(state))
+/** Blocks for longer than the timeout of a call that is on its way. */
+async function blockDuringCall(): Promise<void> {
+  const written = cluster.kv.put('blocked', '', { timeoutMs: 4000 })
+  setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5000))
+  console.log(
+    await written.then(
+      () => 'unblocked: written',
+      (error) => `unblocked: ${error}`,
+    ),
+  )
+}
+
+process.stdin.on('data', () => void blockDuringCall())
+const reports: Promise<void>[] = []
+cluster.events.on('change', (state) => reports.push(report(state)))
 await report(cluster.state)
 await closing
+await Promise.all(reports)
 await cluster.close()
 console.log(`closed, isReady is ${cluster.state.isReady}`)

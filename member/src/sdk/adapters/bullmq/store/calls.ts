@@ -8,8 +8,8 @@ import type { Host } from './host.ts'
 
 const CALLS_MAX = 250_000
 const SWEEP_MS = 50
-/** After the event loop was blocked, calls get time to read their responses while receipts last. */
-const GRACE = { blockedMs: 1000, ms: 2000, overdueMsMax: 120_000 }
+/** The program's pauses extend a timeout by at most this, because receipts expire in real time. */
+const PAUSED_MS_MAX = 120_000
 
 export interface Origin {
   /** The calls of one lane keep their order. */
@@ -28,6 +28,8 @@ export interface Call<Input, Output> {
   /** This is Infinity until the call is admitted. */
   number: number
   sinceMs: number
+  /** The pause meter's reading when the timeout began. */
+  pausedMs: number
 }
 
 interface Lane<Waiting> {
@@ -52,7 +54,6 @@ export class Calls<Input, Output> {
   #lastNumber = 0
   #hasProgressed = false
   #progressMs = -Infinity
-  #graceUntilMs = 0
   #sweep: TimerHandle | undefined
 
   constructor(host: Host, admittedWeightMax: number) {
@@ -83,6 +84,7 @@ export class Calls<Input, Output> {
         reject,
         number: Infinity,
         sinceMs,
+        pausedMs: this.#host.pausedMs(),
       })
       lane.weight += weight
       this.size++
@@ -169,19 +171,21 @@ export class Calls<Input, Output> {
   #expire(scheduledMs: number): void {
     const { clock, timeoutMs } = this.#host
     const nowMs = clock.monotonicMs()
-    if (nowMs - scheduledMs > GRACE.blockedMs) this.#graceUntilMs = nowMs + GRACE.ms
+    const pausedMs = this.#host.pausedMs()
     if (this.#hasProgressed) this.#progressMs = scheduledMs
     this.#hasProgressed = false
     let nextMs = SWEEP_MS
     let timeout: RaftbaseError | undefined
     const errorOf = (call: Call<Input, Output>): RaftbaseError | undefined => {
-      if (call.timeoutStartsAt?.aborted === false) call.sinceMs = nowMs
+      if (call.timeoutStartsAt?.aborted === false) {
+        call.sinceMs = nowMs
+        call.pausedMs = pausedMs
+      }
       // A call in doubt must end before its receipt expires.
       if (call.number > this.doubtfulThrough)
         call.sinceMs = Math.max(call.sinceMs, this.#progressMs)
       const endMs = call.sinceMs + timeoutMs
-      const leftMs =
-        Math.min(Math.max(endMs, this.#graceUntilMs), endMs + GRACE.overdueMsMax) - nowMs
+      const leftMs = endMs + Math.min(pausedMs - call.pausedMs, PAUSED_MS_MAX) - nowMs
       if (leftMs <= 0) return (timeout ??= this.#timedOut())
       nextMs = Math.min(nextMs, leftMs)
       return undefined

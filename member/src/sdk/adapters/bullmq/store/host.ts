@@ -77,6 +77,11 @@ export class Host {
     return this.handle.cluster.kv
   }
 
+  /** Returns the sum of the program's pauses, which do not count toward a timeout. */
+  pausedMs(): number {
+    return this.handle.times.pauses?.pausedMs() ?? 0
+  }
+
   /** Returns true if the same request may succeed later. */
   isTransient(error: unknown): boolean {
     if (this.handle.isClosing || !TRANSIENT.has(codeOf(error))) return false
