@@ -125,13 +125,24 @@ test('a call for many keys delays only the calls on those keys', async () => {
   expect(await last).toBe('v')
 })
 
-test('after too many failed writes to remember, the namespace is deleted', async () => {
+test('a burst that fails as a whole leaves the other entries', async () => {
+  const program = new FailingProgram(4)
+  const store = storeOf(program)
+  await Promise.all([store.set('untouched', 'old'), store.set('k10000', 'old')])
+  program.isDown = true
+  await Promise.all(Array.from({ length: 10_001 }, (_, i) => store.set(`k${i}`, '')))
+  await program.recover()
+  await store.disconnect()
+  expect(await program.keys()).toEqual([expect.stringMatching(/untouched$/)])
+})
+
+test('after too many refused writes to remember, the namespace is deleted', async () => {
   const program = new FailingProgram()
   const store = storeOf(program)
   await store.set('untouched', 'old')
   await program.cluster.kv.put('cache/other/a', '')
   program.isDown = true
-  await store.setMany(Array.from({ length: 10_001 }, (_, i) => ({ key: `k${i}`, value: '' })))
+  await store.setMany(Array.from({ length: 101_000 }, (_, i) => ({ key: `k${i}`, value: '' })))
   await program.recover()
   await store.disconnect()
   expect(await program.keys()).toEqual(['cache/other/a'])

@@ -143,6 +143,7 @@ export class KeyvRaftbase {
     }
     const text = `${JSON.stringify(header)}\n${value as string}`
     const ttlSeconds = isLasting ? undefined : Math.max(1, Math.ceil(ttlMs / 1000))
+    const isRefused = this.#breaker.isOpen
     try {
       await this.#stale.replacing(stored, 'key', () =>
         this.#breaker.run((call) =>
@@ -151,7 +152,7 @@ export class KeyvRaftbase {
       )
       return true
     } catch (error) {
-      this.#stale.addKey(stored, prefix, error)
+      this.#stale.addKey(stored, prefix, { isRefused })
       if (isOutage(error)) return false
       // The cluster is available, so other instances need not see the old value until a retry.
       await this.#stale.replacing(stored, 'key', () => this.#remove(stored)).catch(ifUnavailable)
@@ -172,6 +173,7 @@ export class KeyvRaftbase {
   async #delete(key: string): Promise<boolean> {
     const prefix = this.#prefix
     const stored = this.#keyOf(key)
+    const isRefused = this.#breaker.isOpen
     try {
       // The key of an expired entry exists for up to a second longer.
       const [value, { count }] = await Promise.all([
@@ -180,7 +182,7 @@ export class KeyvRaftbase {
       ])
       return value !== undefined && count > 0
     } catch (error) {
-      this.#stale.addKey(stored, prefix, error)
+      this.#stale.addKey(stored, prefix, { isRefused })
       throw error
     }
   }

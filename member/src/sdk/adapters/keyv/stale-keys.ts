@@ -4,15 +4,17 @@
 
 import { systemTimers } from '../../../../../lib/clock.ts'
 import { isTransient } from '../../../client/failures.ts'
-import { isBacklog } from '../../../client/queue-timeouts.ts'
 import type { Deleted } from '../../keys.ts'
 
-/** With more keys than this, their whole namespace is deleted instead. */
-const KEYS_MAX = 10_000
-/** A burst that outlasts its bound fails many writes at once, although the cluster is available. */
-const BACKLOG_KEYS_MAX = 1_000_000
+/**
+ * With more keys than this, their whole namespace is deleted instead. A burst on a slow cluster may
+ * fail as a whole, and its keys take far less memory here than its calls did.
+ */
+const KEYS_MAX = 1_000_000
+/** Writes that are refused during an outage keep arriving, so they have a lower limit. */
+const REFUSED_KEYS_MAX = 100_000
 const RETRY_MS = 250
-const BATCH_KEYS = 64
+const BATCH_KEYS = 512
 
 /** Deletes a key or a prefix, and reports its own failures. */
 type Delete = (target: string | { readonly prefix: string }) => Promise<Deleted>
@@ -25,6 +27,8 @@ export class StaleKeys {
   readonly #isClusterClosing: () => boolean
   readonly #keys: Marks = new Map()
   readonly #prefixes: Marks = new Map()
+  /** At most this many of the keys are those of refused writes. */
+  #refusedCount = 0
   #isScheduled = false
   #isClosed = false
 
@@ -37,10 +41,12 @@ export class StaleKeys {
     return this.#keys.has(key) || [...this.#prefixes.keys()].some((one) => key.startsWith(one))
   }
 
-  /** `prefix` is that of the key's namespace. */
-  addKey(key: string, prefix: string, failure: unknown): void {
-    const keysMax = isBacklog(failure) ? BACKLOG_KEYS_MAX : KEYS_MAX
-    if (this.#keys.size >= keysMax || this.#prefixes.has(prefix)) return this.addPrefix(prefix)
+  /** `prefix` is that of the key's namespace. `isRefused` says that the circuit was open. */
+  addKey(key: string, prefix: string, { isRefused }: { readonly isRefused: boolean }): void {
+    this.#refusedCount = Math.min(this.#refusedCount, this.#keys.size)
+    if (isRefused && !this.#keys.has(key)) this.#refusedCount++
+    const isFull = this.#keys.size >= KEYS_MAX || this.#refusedCount > REFUSED_KEYS_MAX
+    if (isFull || this.#prefixes.has(prefix)) return this.addPrefix(prefix)
     this.#keys.set(key, Symbol())
     this.#schedule()
   }
