@@ -7,10 +7,14 @@ import { ROOT } from '../support/documents.ts'
 
 const PAGES = readDocuments(listFiles().filter((path) => /^docs\/.*\.md$/.test(path)))
 
-/** Returns the lines that name a release. Code may name the current one, as image tags do. */
+/**
+ * Returns the lines that name a release. Code may name the current one, as image tags do, and a figure
+ * may name the one that it was measured on.
+ */
 function linesWithReleases(text: string, releases: readonly string[], current: string): string[] {
   return text
     .replaceAll(/```.*?```|`[^`]*`/gs, (code) => code.replaceAll(current, 'VERSION'))
+    .replaceAll(/measured on raftbase [\d.]+/g, '')
     .split('\n')
     .filter((line) => line.match(/\d+(?:\.\d+)+/g)?.some((number) => releases.includes(number)))
 }
