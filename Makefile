@@ -170,6 +170,7 @@ nightly-seeds:
 	@SEED=$$(date +%s) SEEDS=100 vitest run test/system/transport-sim
 	@SEED=$$(date +%s) SEEDS=200 vitest run test/system/sim/discovery -t random
 	@SEEDS=5 vitest run test/system/sim/discovery
+	@SEEDS=1000 vitest run test/system/sim/slow-leader -t 'with equal'
 
 # This only shows that the benchmark of the library still runs and passes its checks. It saves nothing.
 nightly-bench: bundle

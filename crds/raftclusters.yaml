@@ -2110,7 +2110,7 @@ spec:
                 notices:
                   type: array
                   x-kubernetes-list-type: atomic
-                  description: Advice about the placement, and why a move, a restart or an annotation has no effect.
+                  description: Slow members, advice about the placement, and why a move, a restart or an annotation has no effect.
                   items:
                     # +typeName: Notice
                     type: object
@@ -2118,11 +2118,11 @@ spec:
                     properties:
                       reason:
                         type: string
-                        enum: [PoorPlacement, MovePending, MoveBlocked, RestartHeld, RequestIgnored, RequestCompleted]
+                        enum: [PoorPlacement, MovePending, MoveBlocked, RestartHeld, RequestIgnored, RequestCompleted, MemberSlow]
                         description: The kind of notice. MovePending and RequestCompleted need no action.
                       member:
                         type: string
-                        description: The member that is waiting.
+                        description: The member that is waiting or slow.
                       message:
                         type: string
                         description: The cause and the remedy.

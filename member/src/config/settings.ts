@@ -265,6 +265,15 @@ export const MEMBER_SETTINGS = [
     embedded: 'amount',
   },
   {
+    name: 'slow-leader-transfer',
+    aliases: [],
+    help: 'transfer leadership to a faster voter while this member’s network or CPU is slow',
+    ...toggle(true),
+    field: 'config.transfersWhenSlow',
+    isTunable: true,
+    extendsEtcd: true,
+  },
+  {
     name: 'snapshot-log-bytes',
     aliases: [],
     help: 'minimum growth of the log between two snapshots; a large state waits longer',

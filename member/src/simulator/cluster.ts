@@ -98,6 +98,7 @@ export class SimCluster implements View {
       prng: this.fork(),
       trace: this.trace,
       profile: plan.network,
+      pingSeed: plan.seed,
       nameOf: this.nameOf,
     })
     const [messageHooks, receivedHooks] = [

@@ -13,6 +13,14 @@ export interface Packet {
   readonly bytes: Uint8Array
 }
 
+/** A keep-alive ping or its response. */
+export interface Ping {
+  readonly kind: 'ping' | 'pong'
+  readonly from: MemberId
+  readonly to: MemberId
+  readonly number: number
+}
+
 export type NameOf = (id: MemberId) => string
 
 export function describeWire({ kind, from, to, bytes }: Packet, nameOf: NameOf): string {

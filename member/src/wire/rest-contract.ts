@@ -289,6 +289,12 @@ export const StatusSchema = Type.Object({
   quotaUsedBytes: Type.Optional(
     count('Bytes counted against the quota: keys, values and retained history.'),
   ),
+  slow: Type.Optional(
+    Type.Boolean({
+      description:
+        'Present and true while this member takes much longer than another voter to hear from a majority.',
+    }),
+  ),
   compactsAtQuota: Type.Optional(
     Type.Boolean({
       description:

@@ -962,8 +962,8 @@ export type PlacementStatus = {
 
 export type Notice = {
   /** The kind of notice. MovePending and RequestCompleted need no action. */
-  readonly reason: 'PoorPlacement' | 'MovePending' | 'MoveBlocked' | 'RestartHeld' | 'RequestIgnored' | 'RequestCompleted'
-  /** The member that is waiting. */
+  readonly reason: 'PoorPlacement' | 'MovePending' | 'MoveBlocked' | 'RestartHeld' | 'RequestIgnored' | 'RequestCompleted' | 'MemberSlow'
+  /** The member that is waiting or slow. */
   readonly member?: string
   /** The cause and the remedy. */
   readonly message: string
@@ -1295,7 +1295,7 @@ export type RaftClusterStatus = {
   readonly failingPod?: string
   /** What the cluster survives, judging by where its healthy voters run. */
   readonly placement?: PlacementStatus
-  /** Advice about the placement, and why a move, a restart or an annotation has no effect. */
+  /** Slow members, advice about the placement, and why a move, a restart or an annotation has no effect. */
   readonly notices?: ReadonlyArray<Notice>
   /** The quotas and volumes that are full or nearly full, while Degraded has the reason NoSpace or StorageNearFull. */
   readonly lowSpace?: ReadonlyArray<LowSpace>

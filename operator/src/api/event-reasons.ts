@@ -32,6 +32,7 @@ export const EVENT_REASONS = [
   'PoorPlacement',
   'RequestIgnored',
   'RestartHeld',
+  'MemberSlow',
   'RolloutStarted',
   'RolloutCompleted',
   'PodRolled',

@@ -136,6 +136,7 @@ const FIELDS: Readonly<Record<string, Check>> = {
   state: oneOf('starting', 'recovering', 'running', 'parked', 'stopping', 'failed'),
   startupPhase: isText,
   ready: isFlag,
+  slow: optional(isFlag),
   role: optional(oneOf('follower', 'preCandidate', 'candidate', 'leader', 'learner')),
   term: optional(isCount),
   leader: optional(isText),

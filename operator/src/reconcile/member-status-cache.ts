@@ -170,6 +170,7 @@ function reportOf(status: Status): MemberReport {
       featureLevel,
       knownFeatureLevel,
       application: status.application,
+      isSlow: status.slow,
     }),
     ...(membershipFile === undefined ? {} : { membershipFile: fileOf(membershipFile) }),
     ...(status.configFile === undefined ? {} : { configFile: configOf(status.configFile) }),

@@ -79,6 +79,8 @@ export interface MemberReport {
     >
   >
   readonly storage?: StorageReport
+  /** True if the member finds itself much slower than its peers. */
+  readonly isSlow?: boolean
   /** Whether each peer is reachable, and its replication progress, which only a leader reports. */
   readonly peers: readonly {
     readonly id: string

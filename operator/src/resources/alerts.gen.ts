@@ -259,6 +259,19 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         }
       },
       {
+        "alert": "RaftbaseMemberSlow",
+        "expr": "max by (namespace, pod) (avg_over_time(raftbase_node_slow_bool[5m])) > 0.5",
+        "for": "5m",
+        "labels": {
+          "severity": "warning"
+        },
+        "annotations": {
+          "summary": "Member {{ $labels.namespace }}/{{ $labels.pod }} is much slower than its peers",
+          "description": "Its network or CPU delays the requests that pass through it.",
+          "runbook_url": "docs/alerts.md#raftbasememberslow"
+        }
+      },
+      {
         "alert": "RaftbaseCertificateExpiring",
         "expr": "min by (namespace, raftbase_cluster, pod, use) (raftbase_tls_certificate_expiry_seconds) - time() < 1209600 unless on (namespace, raftbase_cluster) label_replace(\n  raftbase_operator_cluster_certificate_expiry_timestamp_seconds{role=~\"peer|server\"}\n  - raftbase_operator_cluster_certificate_start_timestamp_seconds < 3888000,\n  \"raftbase_cluster\", \"$1\", \"name\", \"(.+)\"\n)",
         "for": "60m",

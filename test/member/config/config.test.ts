@@ -60,6 +60,7 @@ test('the defaults are a single member on the addresses of the example (design 4
     listenClientHttp: [],
     hasGateway: true,
     hasStickyAlarms: false,
+    transfersWhenSlow: true,
     stateCheck: { intervalMs: 300_000, checksAtStart: false },
     cluster: { learnersMax: 1, isStrict: true, trustsDataDir: false },
     clientHttp2: 'own',

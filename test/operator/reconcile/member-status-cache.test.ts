@@ -22,7 +22,7 @@ const POD: PodFacts = {
   restarts: 0,
 }
 
-function answered(term: number, name = 'demo-0'): MemberResponse {
+function answered(term: number, name = 'demo-0', fields: Partial<Status> = {}): MemberResponse {
   const status: Status = {
     name,
     version: '0.1.0',
@@ -37,6 +37,7 @@ function answered(term: number, name = 'demo-0'): MemberResponse {
     peers: [],
     uptimeSeconds: 1,
     residentBytes: 1,
+    ...fields,
   }
   return { kind: 'answered', status }
 }
@@ -72,6 +73,11 @@ function scene(...answers: readonly (MemberResponse | Promise<MemberResponse>)[]
 }
 
 describe('a member', () => {
+  test('that finds itself slow is reported as slow', async () => {
+    const { look } = scene(answered(3, 'demo-0', { slow: true }))
+    expect(await look()).toMatchObject({ report: { isSlow: true } })
+  })
+
   test('that does not respond in time keeps its last report, with its age', async () => {
     const { time, look } = scene(answered(3), TIMEOUT)
     expect(await look()).toMatchObject({ report: { term: 3 }, ageSeconds: 0 })

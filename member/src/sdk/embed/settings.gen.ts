@@ -83,6 +83,8 @@ export interface MemberSettings {
    * 50000 (milliseconds). Default: 1000.
    */
   readonly electionTimeout?: number | string | undefined
+  /** Transfer leadership to a faster voter while this member’s network or CPU is slow. Default: true. */
+  readonly slowLeaderTransfer?: boolean | undefined
   /**
    * Minimum growth of the log between two snapshots; a large state waits longer. Takes 65536 to 68719476736
    * (bytes). Default: 67108864.

@@ -483,6 +483,7 @@ function userSettings(config: MemberConfig, live: LiveConfig | undefined): UserS
     txnKeysMax: config.grpc.txnKeysMax,
     stateCheck: config.stateCheck,
     hasStickyAlarms: config.hasStickyAlarms,
+    transfersWhenSlow: config.transfersWhenSlow,
     changes: { ...config.cluster, isManaged: config.membershipFile !== undefined },
     memoryLimitBytes: config.memoryLimitBytes,
     get quotaBytes() {

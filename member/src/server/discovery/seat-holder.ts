@@ -57,6 +57,8 @@ export class SeatHolder {
   #histories = new Map<MemberId, History>()
   #drainingSinceMs: number | undefined
   #isDrained = false
+  /** True if the instance is stopping, or its member is about to lose its seat. */
+  #isRetiring = false
   #steady = { instances: '', sinceMs: 0 }
   #latestToOpen: string | undefined
   #retiring: MemberId | undefined
@@ -67,6 +69,7 @@ export class SeatHolder {
     this.started = started
     this.#options = options
     started.member.onChange(options.onChange)
+    this.started.member.paceWatch.declineWhile(() => this.#isRetiring)
   }
 
   /** `reports` are those of this cluster. The member drains if `isLeaving` or if it is told to. */
@@ -92,6 +95,8 @@ export class SeatHolder {
     const { voters } = stateMachine.confState
     const isVoter = voters.includes(memberId)
     const orders = reports.find((report) => report.memberId === leader)?.member?.orders
+    const isStopping = reports.some((one) => one.memberId === memberId && one.phase !== 'running')
+    this.#isRetiring = isStopping || isLeaving || orders?.retiring === memberId
     return {
       role: isLeader ? 'leader' : isVoter ? 'follower' : 'learner',
       leader,

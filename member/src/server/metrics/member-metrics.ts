@@ -125,6 +125,9 @@ export class NodeMetrics implements NodeObserver {
     gauge('raftbase_raft_is_leader_bool', 'Whether this member is the leader.', (s) =>
       Number(s.role === 'leader'),
     )
+    gauge('raftbase_node_slow_bool', 'Whether this member is much slower than its peers.', (s) =>
+      Number(s.isSlow === true),
+    )
     gauge('raftbase_raft_has_leader_bool', 'Whether this member knows a leader.', (s) =>
       Number(s.leader !== undefined),
     )

@@ -2,7 +2,7 @@
 // and one-way cuts. Connections open, break and time out like those of the real transport. Messages
 // pass through the codec, so that no two members share an object.
 
-import type { Prng } from '../../../../lib/prng.ts'
+import { type Prng, SeededPrng } from '../../../../lib/prng.ts'
 import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import { LARGE_MESSAGE_BYTES, type NodeMessage } from '../../store/transport/transport.ts'
@@ -10,7 +10,7 @@ import type { PeerIdentity } from '../../store/transport/options.ts'
 import type { Fields, HandshakeResult } from '../../store/transport/handshake.ts'
 import { decodeNodeMessage } from '../../store/transport/node-codec.ts'
 import { decodePeerMessage } from '../../wire/raft-codec.ts'
-import { describeWire, type Packet } from '../describe.ts'
+import { describeWire, type Packet, type Ping } from '../describe.ts'
 import { PairTable } from './pair-table.ts'
 import type { SimProcess } from './process.ts'
 import type { Trace } from '../trace.ts'
@@ -57,6 +57,7 @@ export interface Endpoint {
   refused(): void
   receive(from: MemberId, message: PeerMessage): void
   receiveNode(from: MemberId, message: NodeMessage): void
+  receivePing(ping: Ping): void
   receiveSnapshot(from: MemberId, chunks: AsyncIterable<Uint8Array>): Promise<void>
   /** A part of a large message arrived. */
   receivePart(from: MemberId): void
@@ -97,6 +98,8 @@ const HELD_MAX = 1000
 export class SimNetwork {
   readonly #world: World
   readonly #prng: Prng
+  /** Pings have their own random stream, so that they do not change what a recorded seed does. */
+  readonly #pingPrng: Prng
   readonly #trace: Trace
   readonly #nameOf: (id: MemberId) => string
   readonly #endpoints = new Map<MemberId, Endpoint>()
@@ -127,12 +130,14 @@ export class SimNetwork {
   constructor(options: {
     world: World
     prng: Prng
+    pingSeed?: number
     trace: Trace
     profile: NetworkProfile
     nameOf: (id: MemberId) => string
   }) {
     this.#world = options.world
     this.#prng = options.prng
+    this.#pingPrng = new SeededPrng(options.pingSeed ?? 0)
     this.#trace = options.trace
     this.#nameOf = options.nameOf
     this.profile = options.profile
@@ -229,7 +234,8 @@ export class SimNetwork {
     return this.isUp(a, b) && !this.isCut(a, b) && !this.isCut(b, a)
   }
 
-  send(packet: Packet): void {
+  send(packet: Packet | Ping): void {
+    if ('number' in packet) return this.#carryPing(packet)
     if (packet.kind === 'raft') this.onSend(decodePeerMessage(packet.bytes, packet))
     const connection = this.#connection(packet.from, packet.to)
     const { generation } = connection
@@ -253,6 +259,17 @@ export class SimNetwork {
   }
 
   // Internals
+
+  /** A ping waits behind the link's backlog and for a paused receiver, but delays no message. */
+  #carryPing(ping: Ping): void {
+    const { from, to } = ping
+    const target = this.#endpoints.get(to)
+    if (target === undefined || this.isCut(from, to)) return
+    const isClean = this.clean?.has(from) === true && this.clean.has(to)
+    const travelMs = isClean ? this.profile.delayMinMs : this.#delay(this.#pingPrng)
+    const delayMs = travelMs + this.backlogBytes(from, to) / this.bytesPerMs
+    this.#world.schedule({ delayMs, owner: target.process, run: () => target.receivePing(ping) })
+  }
 
   #depart(packet: Packet, generation: number): void {
     const link = this.#link(packet.from, packet.to)
@@ -419,8 +436,8 @@ export class SimNetwork {
     return a < b ? this.#connections.of(a, b) : this.#connections.of(b, a)
   }
 
-  #delay(): number {
+  #delay(prng = this.#prng): number {
     const { delayMinMs, delayMaxMs } = this.profile
-    return delayMinMs + ((delayMaxMs - delayMinMs) * this.#prng.next(1024)) / 1024
+    return delayMinMs + ((delayMaxMs - delayMinMs) * prng.next(1024)) / 1024
   }
 }

@@ -1,11 +1,13 @@
 // The Transport of one simulated member, implemented on SimNetwork. Snapshot streams advance piece
 // by piece, can be cut at any point, and end when either process does.
 
+import type { TimerHandle } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import type { PeerMessage } from '../../wire/raft-message.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import type {
   NodeMessage,
+  Pace,
   PeerAddress,
   PeerConnectionStatus,
   Transport,
@@ -20,6 +22,9 @@ import {
 } from '../../store/transport/handshake.ts'
 import { DEFAULT_TRANSPORT_LIMITS, type PeerIdentity } from '../../store/transport/options.ts'
 import { encodeNodeMessage } from '../../store/transport/node-codec.ts'
+import { paceOfPing, pingNumber } from '../../store/transport/ping.ts'
+import { RoundTrip } from '../../store/transport/round-trip.ts'
+import type { Ping } from '../describe.ts'
 import { encodePeerMessage } from '../../wire/raft-codec.ts'
 import type { Endpoint, SimNetwork, Stream } from './network.ts'
 import type { SimProcess } from './process.ts'
@@ -46,7 +51,11 @@ export class SimTransport implements Transport, Endpoint {
   readonly #onRemoved: () => void
   readonly #onContact: (peer: PeerIdentity) => boolean
   readonly #directoryIds = new Map<MemberId, string | undefined>()
+  readonly #pinged = new Map<MemberId, { readonly roundTrip: RoundTrip; pace?: Pace | undefined }>()
+  #pingCount = 0
+  #pingTimer: TimerHandle | undefined
   #handler: TransportHandler | undefined
+  #readPace: (() => Pace | undefined) | undefined
 
   constructor(options: {
     self: PeerIdentity
@@ -82,9 +91,11 @@ export class SimTransport implements Transport, Endpoint {
   async start(handler: TransportHandler): Promise<void> {
     this.#handler = handler
     this.#network.join(this)
+    this.#pingTimer = this.process.every(DEFAULT_TRANSPORT_LIMITS.keepAliveMs, () => this.#ping())
   }
 
   async stop(): Promise<void> {
+    this.#pingTimer?.cancel()
     this.#handler = undefined
     this.#network.leave(this, true)
   }
@@ -144,11 +155,18 @@ export class SimTransport implements Transport, Endpoint {
     await stream.send(chunks, signal)
   }
 
+  sharePace(read: () => Pace | undefined): void {
+    this.#readPace = read
+  }
+
   peerStatus(peer: MemberId): PeerConnectionStatus {
     const connected = this.#peers.has(peer) && this.#network.isUp(this.id, peer)
     const directoryId = this.#directoryIds.get(peer)
     const backlogBytes = this.#network.backlogBytes(this.id, peer)
-    return { connected, lastHeardMs: this.#lastHeardMs.get(peer), directoryId, backlogBytes }
+    const lastHeardMs = this.#lastHeardMs.get(peer)
+    const { roundTrip, pace } = this.#pinged.get(peer) ?? {}
+    const roundTripsMs = roundTrip?.recentMs
+    return { connected, lastHeardMs, directoryId, backlogBytes, roundTripsMs, pace }
   }
 
   // For the network
@@ -202,6 +220,14 @@ export class SimTransport implements Transport, Endpoint {
     if (this.#accepts(from)) this.#handler?.onNodeMessage(from, message)
   }
 
+  receivePing({ kind, from, number }: Ping): void {
+    const peer = this.#pinged.get(from)
+    if (!this.#isRunning || peer === undefined) return
+    if (kind === 'pong') return void peer.roundTrip.ponged(number)
+    peer.pace = paceOfPing(number)
+    this.#network.send({ kind: 'pong', from: this.id, to: from, number })
+  }
+
   receivePart(from: MemberId): void {
     if (this.#isRunning && this.#peers.has(from)) this.#handler?.onPeerSending(from)
   }
@@ -214,10 +240,12 @@ export class SimTransport implements Transport, Endpoint {
   }
 
   peerUp(peer: MemberId): void {
+    this.#pinged.set(peer, { roundTrip: new RoundTrip(this.process) })
     if (this.#isRunning && this.#peers.has(peer)) this.#handler?.onPeerUp(peer)
   }
 
   peerDown(peer: MemberId): void {
+    this.#pinged.delete(peer)
     if (this.#isRunning && this.#peers.has(peer)) this.#handler?.onPeerDown(peer)
     if (this.#guests.delete(peer)) this.#peers.delete(peer)
   }
@@ -236,6 +264,14 @@ export class SimTransport implements Transport, Endpoint {
 
   get #isRunning(): boolean {
     return this.#handler !== undefined && this.process.isAlive
+  }
+
+  #ping(): void {
+    const number = pingNumber(this.#pingCount++, this.#readPace?.())
+    for (const [to, { roundTrip }] of this.#pinged) {
+      roundTrip.pinged(number)
+      this.#network.send({ kind: 'ping', from: this.id, to, number })
+    }
   }
 
   #accepts(from: MemberId, message?: PeerMessage): boolean {

@@ -152,6 +152,7 @@ export class MemberHost implements MemberNode {
     this.#member = member
     this.#identity = member.identity
     this.#directory = { state: 'Valid' }
+    member.paceWatch.declineWhile(() => this.#isStopping || this.isDraining)
     this.#unsubscribe = member.onChange(() => {
       if (member.refusal !== undefined) this.#keys.close()
       this.#readiness.wake()

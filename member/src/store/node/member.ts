@@ -68,6 +68,7 @@ import {
 import { LeaderWatch } from './cluster/leader-watch.ts'
 import type { Leases } from './requests/leases.ts'
 import type { Membership, MembershipCall } from './cluster/membership.ts'
+import { PaceWatch } from './cluster/pace-watch.ts'
 import type { Publisher } from './cluster/publisher.ts'
 import { type Recovered, recover } from './start/recovery.ts'
 import type { Requests } from './requests/requests.ts'
@@ -115,6 +116,7 @@ export class Member implements MemberView, ServingMember {
   readonly #compactor: AutoCompactor
   readonly #expirer: Expirer
   readonly stateCheck: StateCheck
+  readonly paceWatch: PaceWatch
   #state: MemberPhase = 'recovering'
   #lastLeader: MemberId | undefined
   readonly #leaderWatch: LeaderWatch
@@ -132,7 +134,7 @@ export class Member implements MemberView, ServingMember {
   }
 
   private constructor(options: MemberOptions, recovered: Recovered) {
-    const { origin, settings, clock, log, metrics } = options
+    const { origin, settings, transport, clock, log, metrics } = options
     this.#options = options
     const { stateMachine, raftInitial, ...kept } = recovered
     this.#recovered = kept
@@ -189,6 +191,7 @@ export class Member implements MemberView, ServingMember {
     this.firstLevel = createFirstLevel(options, core)
     this.#publisher = createPublisher(options, core)
     this.#expirer = createExpirer(options, core)
+    this.paceWatch = new PaceWatch({ id: core.id, driver: core.driver, settings, transport, log })
     this.stateCheck = createStateCheck(options, core, () => this.#onDiverged())
   }
 
@@ -258,6 +261,7 @@ export class Member implements MemberView, ServingMember {
   /** Opens the peer listeners and takes part in the cluster. Rejects with ADDRESS_IN_USE. */
   async start(): Promise<void> {
     setPeers(this.#options, this.stateMachine)
+    this.#options.transport.sharePace?.(() => this.paceWatch.pace)
     await this.#options.transport.start(this.#gate)
     this.feed.start()
     this.#driver.start()
@@ -414,6 +418,7 @@ export class Member implements MemberView, ServingMember {
       compactsAtQuota: compactsAtQuota(this.stateMachine, settings),
       canMakeSpace: () => this.requests.quotaCompactor.canMakeSpace(0),
       isDiskFull: this.#driver.isDiskFull,
+      isSlow: this.paceWatch.isSlow,
       connectionTo: (peer) => transport.peerStatus(peer),
     })
   }
@@ -563,6 +568,7 @@ export class Member implements MemberView, ServingMember {
       onHardState: (state) => this.#onHardState(state),
       onConfChanged: () => this.#onConfChanged(),
       onLagChanged: () => this.#changed(),
+      onTick: (nowMs) => this.paceWatch.tick(nowMs),
       leases: () => this.leases,
       onHashMessage: (from, message) => this.stateCheck.onMessage(from, message),
       onMemberMessage: (from, message) => this.clusterChanges.onMessage(from, message),

@@ -72,6 +72,8 @@ export interface NodeSettings {
    * themselves.
    */
   readonly raisesNewCluster: boolean
+  /** If true, a leader whose links or CPU are slow transfers leadership to a faster voter. */
+  readonly transfersWhenSlow: boolean
   readonly fsyncSlowMs: number
   readonly fsyncHungMs: number
   /** Bytes of applied entries kept in memory for followers that lag, given the size of the state. */
@@ -89,6 +91,7 @@ export interface UserSettings {
   readonly machineQuotaBytes: number
   /** If true, a write over the quota raises an alarm that stays until it is disarmed. */
   readonly hasStickyAlarms: boolean
+  readonly transfersWhenSlow: boolean
   readonly memoryLimitBytes: number
   readonly changes: ChangeSettings
   readonly stateCheck: StateCheckConfig
@@ -101,6 +104,7 @@ export const BASE_SETTINGS = {
   txnKeysMax: TXN_KEYS_DEFAULT,
   archiveHoldBytes: ARCHIVE_HOLD_BYTES_DEFAULT,
   hasStickyAlarms: false,
+  transfersWhenSlow: true,
   memoryLimitBytes: Infinity,
   machineQuotaBytes: Infinity,
   changes: { learnersMax: 1, isStrict: true, isManaged: false },
@@ -172,6 +176,7 @@ export function nodeSettings(user: UserSettings): NodeSettings {
     knownLevel: FEATURE_LEVEL,
     raisesNewCluster: true,
     hasStickyAlarms: user.hasStickyAlarms,
+    transfersWhenSlow: user.transfersWhenSlow,
     fsyncSlowMs: electionMs,
     fsyncHungMs: 30 * electionMs,
     tailBytesMax: (stateBytes) => Math.max(8 * MIB, Math.floor(stateBytes / 8)),

@@ -40,6 +40,7 @@ interface StatusParts {
   /** Returns true if writes only wait for a compaction when history fills the quota. */
   readonly canMakeSpace: () => boolean
   readonly isDiskFull: boolean
+  readonly isSlow: boolean
   readonly connectionTo: (peer: MemberId) => PeerConnectionStatus
 }
 
@@ -110,6 +111,7 @@ export function memberStatus(parts: StatusParts): MemberStatus {
     configFile: undefined,
     tls: undefined,
     alarms: alarmsOf(parts),
+    isSlow: parts.isSlow,
     disk: undefined,
     isLogRead: true,
     featureLevel: stateMachine.level,

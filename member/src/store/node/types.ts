@@ -249,6 +249,8 @@ export interface NodeStatus {
   readonly quotaUsedBytes: number
   /** True if the oldest history is compacted before it fills the quota. Absent until the log is read. */
   readonly compactsAtQuota?: boolean
+  /** True if this member takes much longer than a voter to hear from a majority. */
+  readonly isSlow?: boolean
   /** The keys that may be evicted, by class. Absent until the log is read. */
   readonly disposable?: Readonly<Record<'cache' | 'counter' | 'message', DisposableUsage>>
   readonly snapshotIndex: number

@@ -6,9 +6,10 @@ import { Buffer } from 'node:buffer'
 import type { Clock } from '../../../../lib/clock.ts'
 import { FRAME_TYPE, type Frame, FrameParser, frameBytes, frameOf, packFrames } from './frame.ts'
 import type { TransportLimits, TransportMetrics } from './options.ts'
+import { paceOfPing, pingNumber } from './ping.ts'
 import { RoundTrip } from './round-trip.ts'
 import type { Socket } from './socket.ts'
-import { LARGE_MESSAGE_BYTES } from './transport.ts'
+import { LARGE_MESSAGE_BYTES, type Pace } from './transport.ts'
 
 /** Why a link closed other than by `end` or `destroy`. */
 export type LinkClosure =
@@ -65,6 +66,7 @@ export class Link {
   #pings = 0
   /** The payload of the last ping. Before the first, it is a number that the dialler does not time. */
   #lastPing: Uint8Array = new Uint8Array(4).fill(0xff)
+  #peerPace: Pace | undefined
   /** True if a large frame was arriving in this keep-alive period, and no ping has come since. */
   #isPongOwed = false
   /** Keep-alive periods since anything was heard. */
@@ -110,6 +112,15 @@ export class Link {
     return this.#state === 'open'
   }
 
+  get roundTripsMs(): readonly number[] {
+    return this.#roundTrip.recentMs
+  }
+
+  /** The pace in the last ping that arrived. */
+  get peerPace(): Pace | undefined {
+    return this.#peerPace
+  }
+
   /** Bytes that have not left the process. */
   get backlogBytes(): number {
     return this.#queueBytes + this.#socket.writableLength
@@ -131,7 +142,7 @@ export class Link {
   /**
    * Runs one keep-alive period: closes the link if it was silent too long, and pings if dialled.
    */
-  keepAlive(): void {
+  keepAlive(pace?: Pace): void {
     if (this.#state !== 'open') return
     this.#silentPeriods = this.#isMoving() ? 0 : this.#silentPeriods + 1
     const { keepAliveMs, keepAliveTimeoutMs } = this.#options.limits
@@ -147,7 +158,7 @@ export class Link {
       return
     }
     const number = Buffer.allocUnsafe(4)
-    number.writeUInt32BE(this.#pings++ >>> 0)
+    number.writeUInt32BE(pingNumber(this.#pings++, pace))
     this.#roundTrip.pinged(number.readUInt32BE())
     // A full queue needs no ping: its progress shows whether the peer reads.
     this.maybeSend(frameOf(FRAME_TYPE.ping, number))
@@ -269,6 +280,7 @@ export class Link {
       case FRAME_TYPE.ping:
         if (payload.length !== 4) return 'pingLength'
         this.#lastPing = Uint8Array.from(payload)
+        this.#peerPace = paceOfPing(Buffer.from(payload).readUInt32BE())
         this.#pong()
         return undefined
       case FRAME_TYPE.goodbye:

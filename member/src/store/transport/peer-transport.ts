@@ -27,6 +27,7 @@ import { uploadSnapshot } from './snapshot-sender.ts'
 import type { Socket } from './socket.ts'
 import type {
   NodeMessage,
+  Pace,
   PeerAddress,
   PeerConnectionStatus,
   Transport,
@@ -69,6 +70,7 @@ export class PeerTransport implements Transport {
   #handler: TransportHandler | undefined
   #state: 'new' | 'running' | 'stopped' = 'new'
   #keepAlive: TimerHandle | undefined
+  #readPace: (() => Pace | undefined) | undefined
   /** True once an oversized message has been logged. */
   #tooLargeLogged = false
 
@@ -127,7 +129,8 @@ export class PeerTransport implements Transport {
     if (this.#stopping.signal.aborted) return
     const { timers, limits } = this.#options
     this.#keepAlive = timers.every(limits.keepAliveMs, () => {
-      for (const peer of this.#peers.values()) peer.keepAlive()
+      const pace = this.#readPace?.()
+      for (const peer of this.#peers.values()) peer.keepAlive(pace)
       for (const guest of this.#guests.gone()) this.#cut(guest)
     })
     for (const peer of this.#peers.values()) peer.start()
@@ -241,6 +244,10 @@ export class PeerTransport implements Transport {
       limits,
       signal: AbortSignal.any([signal, this.#stopping.signal]),
     })
+  }
+
+  sharePace(read: () => Pace | undefined): void {
+    this.#readPace = read
   }
 
   peerStatus(peer: MemberId): PeerConnectionStatus {

@@ -15,7 +15,7 @@ import type { PeerIdentity, TransportLimits, TransportLog, TransportMetrics } fr
 import { describeDifference } from './other-cluster.ts'
 import { NOT_A_PEER } from './problem.ts'
 import type { Socket } from './socket.ts'
-import type { PeerAddress, PeerConnectionStatus } from './transport.ts'
+import type { Pace, PeerAddress, PeerConnectionStatus } from './transport.ts'
 import { describeDialFailure } from './dial-failure.ts'
 
 interface PeerOptions {
@@ -110,6 +110,8 @@ export class Peer {
       lastHeardMs,
       problem,
       backlogBytes,
+      roundTripsMs: this.#dialled?.roundTripsMs,
+      pace: this.#accepted?.peerPace,
     }
   }
 
@@ -211,8 +213,8 @@ export class Peer {
     link.start(opened.head)
   }
 
-  keepAlive(): void {
-    this.#dialled?.keepAlive()
+  keepAlive(pace: Pace | undefined): void {
+    this.#dialled?.keepAlive(pace)
     this.#accepted?.keepAlive()
   }
 

@@ -151,6 +151,15 @@ export interface TransportHandler {
   onSnapshot(from: MemberId, chunks: AsyncIterable<Uint8Array>): Promise<void>
 }
 
+/** What a member tells its peers about itself in each ping. */
+export interface Pace {
+  /** A high estimate of the time that it takes to hear from a majority. */
+  readonly majorityMs: number
+  readonly isSlow: boolean
+  /** False while it stops, drains or cannot store entries. */
+  readonly mayLead: boolean
+}
+
 export interface PeerConnectionStatus {
   readonly connected: boolean
   /** The Clock.monotonicMs at which the peer connected, if the transport tracks that. */
@@ -163,6 +172,10 @@ export interface PeerConnectionStatus {
   readonly directoryId?: string | undefined
   /** Why the last dial failed, for display. It is undefined while the outgoing link is open. */
   readonly problem?: string | undefined
+  /** The latest round-trip times of this member's pings on the current connection. */
+  readonly roundTripsMs?: readonly number[] | undefined
+  /** The pace in the peer's last ping. Releases up to 0.6.0 send none. */
+  readonly pace?: Pace | undefined
 }
 
 export interface Transport {
@@ -186,6 +199,8 @@ export interface Transport {
    */
   sendSnapshot(to: MemberId, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void>
   peerStatus(peer: MemberId): PeerConnectionStatus
+  /** From now on, each ping carries what `read` returns. A transport without pings omits this. */
+  sharePace?(read: () => Pace | undefined): void
 }
 
 /** Why a message was not sent. */

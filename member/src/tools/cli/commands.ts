@@ -50,7 +50,8 @@ variable PORT is 3000, 3001 and so on. Its output appears under the instance's n
     example: 'raftbase status --endpoints http://127.0.0.1:8080',
     about: `The command gets the member list from the first endpoint that responds, then queries each
 member. LAG is the number of log entries by which a member trails the most advanced one. HEALTH is "ok"
-(ready), "not ready", "alarm: NOSPACE" (ready, but out of space and rejecting writes), or "unreachable" (the
+(ready), "slow" (ready, but its network or CPU is much slower than its peers'), "not ready",
+"alarm: NOSPACE" (ready, but out of space and rejecting writes), or "unreachable" (the
 member did not respond to this command). The command fails if the endpoints belong to different clusters.
 
 With discovery, it first lists every instance with its address, role and version, even without a majority or a cluster. The last line says how many failures the cluster survives. A secret that is easy to guess gets a warning.`,

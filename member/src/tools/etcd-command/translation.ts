@@ -27,6 +27,7 @@ const DEFAULTS: Readonly<Record<string, string>> = {
   cors: '*',
   'client-cert-auth': 'false',
   'compact-at-quota': 'false',
+  'slow-leader-transfer': 'false',
   'sticky-alarms': 'true',
   'trust-data-dir': 'true',
 }

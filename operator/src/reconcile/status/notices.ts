@@ -1,5 +1,5 @@
-// Derives `status.notices` and their events: advice about placement, and why a move or an
-// annotation has no effect. They are no conditions, because the cluster may well be healthy.
+// Derives `status.notices` and their events: slow members, advice about placement, and why a move or
+// an annotation has no effect. They are no conditions, because the cluster may well be healthy.
 
 import { defined } from '../../../../lib/defined.ts'
 import type { Notice, RaftClusterStatus } from '../../api/crd-types.gen.ts'
@@ -35,6 +35,10 @@ export function noticesOf(model: Model, better: Improvement | undefined): Notice
   }
   if (better !== undefined && due.length === 0 && operation === undefined) {
     notices.push({ reason: 'PoorPlacement', message: describeImprovement(model, better) })
+  }
+  for (const { name: member } of model.members.filter(({ report }) => report?.isSlow)) {
+    const message = `${member} is much slower than its peers: check its CPU limit, and the load and network of its node`
+    notices.push({ reason: 'MemberSlow', member, message })
   }
   notices.push(
     ...[MOVE_ANNOTATION, REPLACE_ANNOTATION].flatMap((one) => answerTo(model, one) ?? []),

@@ -965,6 +965,16 @@ spec:
             summary: The disk of member {{ $labels.namespace }}/{{ $labels.pod }} is slow
             description: The 99th percentile of fsync latency is {{ $value | humanizeDuration }}.
             runbook_url: docs/alerts.md#raftbasediskfsyncslow
+        - alert: RaftbaseMemberSlow
+          # The average keeps a short recovery from restarting the wait.
+          expr: max by (namespace, pod) (avg_over_time(raftbase_node_slow_bool[5m])) > 0.5
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} is much slower than its peers
+            description: Its network or CPU delays the requests that pass through it.
+            runbook_url: docs/alerts.md#raftbasememberslow
         - alert: RaftbaseCertificateExpiring
           # The operator renews a 90-day certificate after 60 days, so fewer than 14 days left means that renewal is blocked.
           # Only RaftbaseClusterCertificateExpiring covers certificates whose whole lifetime is not much longer than that.

@@ -41,6 +41,7 @@ test("a scrape reports the values of the member's status", async () => {
     disposable: { cache: USAGE, counter: { ...USAGE, keyCount: 19 }, message: USAGE },
     disk: { sizeBytes: 14, freeBytes: 13 },
     alarms: ['NOSPACE'],
+    isSlow: true,
     role: 'follower',
   })
   expect(await scrape()).toMatchObject({
@@ -65,6 +66,7 @@ test("a scrape reports the values of the member's status", async () => {
     raftbase_node_disk_free_bytes: 13,
     raftbase_node_disk_size_bytes: 14,
     raftbase_node_no_space_bool: 1,
+    raftbase_node_slow_bool: 1,
     raftbase_raft_is_leader_bool: 0,
     raftbase_raft_has_leader_bool: 1,
     raftbase_transport_connected_peers: 1,

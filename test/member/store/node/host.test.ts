@@ -30,6 +30,18 @@ test('a member serves once it participates, and is ready once one of its reads h
   expect([host.mustServe(), host.notReadyReason()]).toEqual([member, 'stopping'])
 })
 
+test('a member declines the lead of a slow leader while it drains or stops', async () => {
+  const { cluster, member, host } = await setUp()
+  host.attach(member)
+  await cluster.until('a pace', () => member.paceWatch.pace !== undefined, 10_000)
+  for (const draining of [true, false]) {
+    host.reportMembershipFile(() => ({ draining }))
+    expect(member.paceWatch.pace?.mayLead).toBe(!draining)
+  }
+  host.stopping()
+  expect(member.paceWatch.pace?.mayLead).toBe(false)
+})
+
 test('a parked member is released, its watchers are notified, and the next member does not inherit its readiness', async () => {
   const { cluster, member, host, timerCount } = await setUp()
   host.attach(member)

@@ -83,6 +83,16 @@ test('a peer without a hash scheme, like 0.2.0, is not sent clock readings', asy
   expect(a!.transport.sendToNode(b!.id, reading)).toBe(false)
 })
 
+test('pings are timed, and tell the peer the pace of their sender', async () => {
+  const [a, b] = await startCluster(2, { limits: { keepAliveMs: 20 } })
+  const pace = { majorityMs: 12.5, isSlow: true, mayLead: false }
+  a!.transport.sharePace(() => pace)
+  await eventually('the pace', () => b!.transport.peerStatus(a!.id).pace !== undefined)
+  await eventually('round trips', () => a!.transport.peerStatus(b!.id).roundTripsMs?.length === 16)
+  expect(b!.transport.peerStatus(a!.id).pace).toEqual(pace)
+  expect(a!.transport.peerStatus(b!.id).pace).toBeUndefined()
+})
+
 test('an append of a megabyte reaches two peers byte for byte', async () => {
   const [a, b, c] = await startCluster(3)
   const entries = entriesOf(4, 256 * 1024)

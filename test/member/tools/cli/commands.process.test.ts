@@ -283,6 +283,16 @@ n5    e   follower  unreachable  -     -         -        -    http://n5:1  http
     expect(stdout.split('\n')[1]).toMatch(/^n1 +a +leader +alarm: NOSPACE /)
   })
 
+  test('names a slow member', async () => {
+    const routes: Record<string, unknown> = { '/v1/status': status('a', 'n1', { slow: true }) }
+    const slow = await serve(routes)
+    routes['/cluster/nodes'] = { nodes: [node('n1', 'a', [slow.url])] }
+    const { stdout, stderr } = await raftbase('status', '--endpoint', slow.url)
+    slow.close()
+    expect(stdout.split('\n')[1]).toMatch(/^n1 +a +follower +slow /)
+    expect(stderr).toContain('n1 is much slower than its peers')
+  })
+
   test.each([true, false])(
     'advises on a nearly full quota (compacts: %s)',
     async (compactsAtQuota) => {

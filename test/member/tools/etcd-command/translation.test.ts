@@ -46,6 +46,7 @@ describe('flags', () => {
       initialClusterToken: 'etcd-cluster',
       corsOrigins: ['*'],
       hasStickyAlarms: true,
+      transfersWhenSlow: false,
       compactAtQuota: false,
       apiListen: undefined,
       advertiseApiUrls: [],

@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: 0f5c16f79ed259f2
+    raftbase.io/applied: ac54f747e61d25da
 spec:
   groups:
     - name: raftbase.clusters
@@ -326,6 +326,18 @@ spec:
             description: The 99th percentile of fsync latency is {{ $value |
               humanizeDuration }}.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasediskfsyncslow
+        - alert: RaftbaseMemberSlow
+          expr: max by (namespace, pod)
+            (avg_over_time(raftbase_node_slow_bool{namespace="prod",raftbase_cluster="demo"}[5m]))
+            > 0.5
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: Member {{ $labels.namespace }}/{{ $labels.pod }} is much slower than
+              its peers
+            description: Its network or CPU delays the requests that pass through it.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbasememberslow
         - alert: RaftbaseCertificateExpiring
           expr: |-
             min by (namespace, raftbase_cluster, pod, use) (raftbase_tls_certificate_expiry_seconds{namespace="prod",raftbase_cluster="demo"}) - time() < 1209600 unless on (namespace, raftbase_cluster) label_replace(

@@ -119,6 +119,7 @@ function figuresOf(status: NodeStatus) {
     ...(status.quotaBytes === undefined ? {} : { quotaBytes: status.quotaBytes }),
     quotaUsedBytes: status.quotaUsedBytes,
     ...defined({ compactsAtQuota: status.compactsAtQuota }),
+    ...(status.isSlow === true ? { slow: true } : {}),
     snapshotIndex: status.snapshotIndex,
   }
 }

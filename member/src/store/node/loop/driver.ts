@@ -87,6 +87,7 @@ export interface DriverOptions {
   readonly onHardState: (state: HardState) => void
   readonly onConfChanged: () => void
   readonly onLagChanged: () => void
+  readonly onTick: (nowMs: number) => void
   readonly leases: () => {
     onRequest(from: MemberId, message: LeaseRequest): void
     onResponse(message: LeaseResponse): void
@@ -378,6 +379,7 @@ export class Driver implements TransportHandler {
       this.#saveSnapshotIfDue()
     }
     this.#checkDisk()
+    this.#options.onTick(nowMs)
     this.#lag.check(this.#diskClock.monotonicMs(), this.#leader)
     this.#maybeRefuseRequests()
     if (this.#raft.hasReady() || proposals.hasUnsent || reads.hasUnsent) this.#schedule()

@@ -38,6 +38,8 @@ interface MemberRow {
   readonly neverJoined?: true
   /** This is present if the quota is nearly full, and the member does not compact by itself. */
   readonly keepsHistory?: true
+  /** This is present if the member is much slower than its peers. It still serves. */
+  readonly slow?: true
   readonly term: number | null
   readonly revision: number | null
   readonly applied: number | null
@@ -70,7 +72,7 @@ export function runStatus(command: Command, argv: readonly string[]): Promise<nu
           `warning: the initial member ${name} has never joined: ${ABSENT_INITIAL_MEMBER_RISK}\n`,
         )
       }
-      if (rows.some((row) => row.keepsHistory)) printError(HISTORY_ADVICE)
+      printAdvice(rows)
       return { json: { members: rows }, text: renderRows(rows) }
     },
   })
@@ -92,13 +94,20 @@ async function statusWithInstances(
     problems.push(`the members are not shown, because none responds: ${reasonOf(error)}`)
   }
   for (const problem of problems) printWarning(problem)
-  if (members.some((row) => row.keepsHistory)) printError(HISTORY_ADVICE)
+  printAdvice(members)
   const { rows, table } = describeInstances(instances)
   const { summary, sentence } = describeCluster(instances)
   const text = [table, members.length > 0 && renderRows(members), sentence]
     .filter(Boolean)
     .join('\n')
   return { json: { cluster, ...summary, instances: rows, members, problems }, text }
+}
+
+function printAdvice(rows: readonly MemberRow[]): void {
+  if (rows.some((row) => row.keepsHistory)) printError(HISTORY_ADVICE)
+  for (const { name } of rows.filter((row) => row.slow)) {
+    printWarning(`${name} is much slower than its peers: check its network and CPU`)
+  }
 }
 
 /** With discovery, a learner that has caught up is a spare, which is not meant to serve. */
@@ -204,6 +213,7 @@ export function describeMembers(
     alarms: status?.alarms ?? [],
     ...(absent.has(node.id) && !status?.applied ? { neverJoined: true as const } : {}),
     ...(status !== undefined && mayFillWithHistory(status) ? { keepsHistory: true as const } : {}),
+    ...(status?.slow === true ? { slow: true as const } : {}),
     term: status?.term ?? null,
     revision: status?.revision ?? null,
     applied: status?.applied ?? null,
@@ -243,7 +253,9 @@ function renderRows(rows: readonly MemberRow[]): string {
   return renderTable(headings, cells)
 }
 
-function describeHealth({ health, reason, alarms }: MemberRow): string {
+function describeHealth({ health, reason, alarms, slow }: MemberRow): string {
   if (health === 'not ready' && reason !== null) return `not ready: ${reason}`
-  return health === 'ok' && alarms.length > 0 ? `alarm: ${alarms.join(', ')}` : health
+  if (health !== 'ok') return health
+  if (alarms.length > 0) return `alarm: ${alarms.join(', ')}`
+  return slow ? 'slow' : health
 }

@@ -1,0 +1,3 @@
+story: a slow member is named in a notice, and the cluster stays ready
+member:
+  1: { isSlow: true }
