@@ -4,7 +4,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { link } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { RaftbaseError } from '../../../../lib/errors.ts'
+import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
 import { randomId } from '../../../../lib/prng.ts'
 import type { RpcClient } from '../../client/rpc-client.ts'
 import type { CallOptions } from '../../client/channel.ts'
@@ -29,6 +29,7 @@ import { decodeSnapshotResponse } from '../../wire/maintenance.gen.ts'
 /**
  * `timeoutMs` limits the wait for a majority, or with `isLocal` for the first bytes. It does not
  * limit the writing of the file. An interrupted transfer restarts up to twice, with a new timeout.
+ * It also limits the wait behind other snapshots, which otherwise lasts up to ten minutes.
  */
 export interface SnapshotOptions extends CallOptions {
   /** An existing file is replaced only if this is true. */
@@ -53,6 +54,9 @@ const SNAPSHOT_VALIDATORS: Validators<SnapshotOptions> = {
 
 /** A snapshot only reads, so it starts again when its connection is lost. */
 const ATTEMPTS_MAX = 3
+/** The snapshots ahead may be large, so the usual timeout of a call is too short. */
+const TURN_WAIT_MS = 600_000
+const TURN_RETRY = { baseMs: 50, maxMs: 1000 }
 const EXISTS = 'exists: choose another path, or pass overwrite: true'
 
 interface Source {
@@ -102,7 +106,7 @@ async function save(
         path,
         temporary,
         replaces,
-        chunks: chunksOf(member.rpc, options),
+        chunks: chunksInTurn(member.rpc, options),
         onLeftover: (err) => member.warn({ err, file: temporary }, 'partial snapshot not deleted'),
       })
       return { path, bytes, digest }
@@ -142,6 +146,30 @@ async function settleOnMember(rpc: RpcClient, options: SnapshotOptions): Promise
     const { connectionId } = rpc
     await rpc.call(MEMBER_LIST, { linearizable: !isLocal }, { ...timeout.call, isLocal })
     if (rpc.connectionId === connectionId) return
+  }
+}
+
+/** A member refuses a snapshot while it sends too many, which may be those of other programs. */
+async function* chunksInTurn(rpc: RpcClient, options: SnapshotOptions): AsyncGenerator<Uint8Array> {
+  const { timeoutMs = TURN_WAIT_MS, signal } = options
+  const timeout = new CallTimeout(rpc, { timeoutMs })
+  const backoff = rpc.backoff(TURN_RETRY)
+  for (let hasBegun = false; ; ) {
+    try {
+      for await (const chunk of chunksOf(rpc, options)) {
+        hasBegun = true
+        yield chunk
+      }
+      return
+    } catch (cause) {
+      if (hasBegun || !hasCode(cause, 'OVERLOADED')) throw cause
+      if (timeout.leftMs <= 0) {
+        const message = `the member had no room for another snapshot within ${timeoutMs} ms: save fewer at once, or raise timeoutMs`
+        throw new RaftbaseError('OVERLOADED', message, { details: { timeoutMs }, cause })
+      }
+    }
+    await rpc.pause(Math.min(backoff.nextMs(), Math.max(1, timeout.leftMs)), signal)
+    signal?.throwIfAborted()
   }
 }
 

@@ -28,11 +28,9 @@ test('every mode says whether it can serve, reports changes, and saves snapshots
   const [neighbour] = await platform.start(2)
   const listenHost = neighbour!.host.replace(/\d+$/, '200')
   const endpoints = [`http://127.0.0.1:${own!.clientPort}`]
-  // A member sends two snapshots at a time, so each serves one client besides its own program.
-  const pod = { name: 'client', endpoints: [`http://127.0.0.1:${managed!.clientPort}`] }
   const programs = [
     start({ endpoints }),
-    start({}, { [CLIENT_VARIABLE]: JSON.stringify(pod) }),
+    start({}, { [CLIENT_VARIABLE]: JSON.stringify({ name: 'client', endpoints }) }),
     start(
       { listenHost, discover: [listenHost, ...platform.running.map(({ host }) => host)] },
       platform.environment,
