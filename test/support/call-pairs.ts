@@ -49,7 +49,7 @@ type Rare =
 
 function clusterCalls(
   cluster: Cluster,
-): AllOf<Cluster, Rare | 'kv' | 'registration' | 'isClosing' | 'times' | 'finishBeforeClose'> {
+): AllOf<Cluster, Rare | 'kv' | 'registration' | 'isClosing' | 'times' | 'finishBeforeClose' | 'closeWaits'> {
   let count = 0
   // The holders of one lock are meant to take turns, so these share only the key that they write.
   const name = () => String(count++)

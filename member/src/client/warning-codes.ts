@@ -75,6 +75,8 @@ export const WARNING_CODES = {
   lingering: 'RAFTBASE_STILL_RUNNING',
   lastCopy: 'RAFTBASE_LAST_COPY',
   abandonedWrites: 'RAFTBASE_WRITES_ABANDONED',
+  abandonedJobs: 'RAFTBASE_JOBS_ABANDONED',
+  interruptedTick: 'RAFTBASE_TICK_INTERRUPTED',
   unreleasedLocks: 'RAFTBASE_LOCKS_NOT_RELEASED',
 } as const
 

@@ -75,6 +75,8 @@ export class Cluster {
   readonly registration: Registration
   /** @internal */
   protected readonly exitRelease = new ExitRelease(() => this.#leasesToRelease())
+  /** @internal `close` calls these first. Each bounds its own wait, if it has one, and never rejects. */
+  readonly closeWaits = new Set<() => Promise<void> | undefined>()
   readonly #partitionSets: PartitionSets
   readonly #rpc: RpcClient
   readonly #access: () => Access
@@ -98,7 +100,7 @@ export class Cluster {
     this.#mirrors = new Mirrors(rpc, this.locks.closed)
   }
 
-  /** @internal True from the call of `close` on. */
+  /** @internal True once `close` has been called and `closeWaits` have ended. */
   get isClosing(): boolean {
     return this.#rpc.isClosing
   }
@@ -113,9 +115,11 @@ export class Cluster {
     return this.#rpc.unfinished.track(operation)
   }
 
-  /** @internal Runs `close` after the earlier writes, and synchronously if there are none. */
+  /** @internal Runs `close` after running jobs and earlier writes, and synchronously if there are none. */
   protected afterWrites(close: () => Promise<void>): Promise<void> {
-    return this.#rpc.finishWrites()?.then(close) ?? close()
+const finish = () => this.#rpc.finishWrites()?.then(close) ?? close()
+const waits = [...this.closeWaits].flatMap((wait) => wait() ?? [])
+return waits.length === 0 ? finish() : Promise.all(waits).then(finish)
   }
 
   /**

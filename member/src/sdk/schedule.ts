@@ -100,6 +100,7 @@ export class Schedule {
   readonly #timetable: Timetable
   readonly #key: string
   #reportedSkewAtMs: number | undefined
+  #runningTick: Tick | undefined
 
   /** Throws INVALID_ARGUMENT. */
   constructor(rpc: RpcClient, definition: ScheduleDefinition) {
@@ -118,10 +119,13 @@ export class Schedule {
   async run(locks: LockManager): Promise<void> {
     if (locks.closed.aborted) throw closedError()
     const onEnd = this.#rpc.timeObserver?.addSchedule(this.#definition.name)
+const ended = new AbortController()
+locks.closed.addEventListener('abort', () => this.#reportInterruption(), { signal: ended.signal })
     try {
       await this.#campaign(locks)
     } finally {
-      onEnd?.()
+ended.abort()
+onEnd?.()
     }
   }
 
@@ -213,8 +217,11 @@ export class Schedule {
     const tick = { kv, signal, token, scheduledAt: new Date(record.atMs), attempt: record.attempt }
     const finish = () => this.#write(held, { ...record, isPending: false }, token)
     try {
+this.#runningTick = tick
       await work(tick)
+this.#runningTick = undefined
     } catch (error) {
+this.#runningTick = undefined
       if (signal.aborted && (error === signal.reason || mayFollowFromLoss(error))) return undefined
       // LOCK_LOST may come from another lock. This write fails if it means the schedule's own.
       if (isLockLost(error)) await finish()
@@ -255,6 +262,15 @@ export class Schedule {
       }
       await this.#rpc.pause(RETRY_MS, signal)
     }
+  }
+
+  /** The call resolves after `close`, so nothing else would tell the program of the lost tick. */
+  #reportInterruption(): void {
+    const { name, options } = this.#definition
+    const tick = this.#runningTick
+    if (tick === undefined || options.interrupted === 'retry') return
+    const message = `close() has interrupted the tick ${tick.scheduledAt.toISOString()} of the schedule ${JSON.stringify(name)}, which will not run again: abort the schedule's signal and await its call before you close, or pass interrupted: 'retry'`
+    this.#rpc.warn(`interruptedTick/${name}`, message)
   }
 
   #maybeReportSkew({ atMs }: TickRecord, nowMs: number): void {

@@ -161,3 +161,17 @@ test.each([
   const refused = cluster.schedule(name, cron, () => undefined, options)
   await expect(refused).rejects.toMatchObject({ code: 'INVALID_ARGUMENT', details: { field } })
 })
+
+test.each([
+  ['a running tick', { work: () => new Promise(() => {}) }, ['interruptedTick/a']],
+  ['a tick that is retried', { work: () => new Promise(() => {}), interrupted: 'retry' }, []],
+  ['a finished tick', {}, []],
+] as const)('close() warns only if it loses work: %s', async (_, setup, expected) => {
+  const program = new Program()
+  const warnings: string[] = []
+  program.rpc.warn = (key) => void warnings.push(key)
+  const { seconds } = await scheduled(program, setup)
+  await program.pass(1500)
+  await program.cluster.close()
+  expect([seconds(), warnings]).toEqual([[1], expected])
+})

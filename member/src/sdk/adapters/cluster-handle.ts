@@ -35,6 +35,11 @@ export class ClusterHandle {
     return this.#cluster?.isClosing ?? this.#failure !== undefined
   }
 
+  /** This is undefined until the cluster is open, and if it comes from an older copy of the package. */
+  get closeWaits(): Cluster['closeWaits'] | undefined {
+    return this.#cluster?.closeWaits
+  }
+
   /** Makes the cluster's `close` wait for an operation that has writes left to make. */
   finishBeforeClose<T>(operation: Promise<T>): Promise<T> {
     return this.#cluster?.finishBeforeClose(operation) ?? operation

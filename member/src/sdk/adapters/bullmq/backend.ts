@@ -54,7 +54,8 @@ class Backend extends EventEmitter {
     this.qualifiedName = client.name
     const { name } = identity.options
     if (identity.role !== 'sibling') this.#connection.onError = (error) => this.emit('error', error)
-    if (identity.role === 'worker')
+    if (identity.role !== 'worker') return
+client.running.open()
       this.#connection.announce(this.clientName(name ? `:w:${name}` : ''))
   }
 
@@ -69,6 +70,7 @@ class Backend extends EventEmitter {
 
   async close(isForced = false): Promise<void> {
     if (this.#identity.role !== 'sibling') await this.#connection.close(isForced)
+if (this.#identity.role === 'worker') this.#client.running.close(isForced)
   }
 
   disconnect(): Promise<void> {

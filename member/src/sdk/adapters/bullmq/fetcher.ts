@@ -11,6 +11,8 @@ import { endOfMicrotasks } from './store/host.ts'
 
 /** A worker repeats a failed fetch at once, so the failure is held back for this long. */
 const FAILED_FETCH_MS = 1000
+/** While the cluster closes, a worker's loop gets no job, and is slowed to this pace. */
+const CLOSING_FETCH_MS = 250
 /** A worker that awaits a delayed job reads the wall clock at this interval, since that may jump. */
 const CLOCK_CHECK_MS = 250
 /** A worker that is ahead of another waits this long before it fills its next slot. */
@@ -52,6 +54,17 @@ export class Fetcher {
     return { token, workerName, limiter, lockMs: finite(lockDuration) ?? 30_000, taker }
   }
 
+  /** Returns the fetch to combine with the end of a job, if the worker may take another. */
+  nextOf(token: string, isWanted = false): Fetch | undefined {
+    return isWanted && this.#client.running.mayFetch ? this.fetchOf(token) : undefined
+  }
+
+  /** A program that polls with `getNextJob` may end its job anywhere, so only the loop's jobs count. */
+  starting<T extends Fetched>(token: string, command: Promise<T>): Promise<T> {
+    if (LOOP_TOKEN.test(token)) this.#client.running.noteFetch(command)
+    return command
+  }
+
   /** Takes the result of a fetch that was part of another command. */
   noteFetched({ job }: Fetched): void {
     if (job === undefined && this.#state === 'ready') this.#state = 'awaitsTurn'
@@ -79,8 +92,12 @@ export class Fetcher {
         else if (this.#leadMs > 0) await store.host.pause(this.#leadMs, blocking)
         if (blocking.aborted) return {}
       }
+if (!this.#client.running.mayFetch && LOOP_TOKEN.test(token)) {
+await store.host.pause(CLOSING_FETCH_MS, blocking)
+return {}
+}
       const fetch = this.fetchOf(token, this.#state === 'overtakes' || undefined)
-      const fetched = await this.#client.run('fetchJob', fetch)
+      const fetched = await this.starting(token, this.#client.run('fetchJob', fetch))
       this.#state = 'ready'
       this.#leadMs = Math.min((fetched.leadCount ?? 0) * LEAD_MS.perJob, LEAD_MS.max)
       this.noteFetched(fetched)

@@ -5,6 +5,7 @@ import type { Connection } from './connection.ts'
 import type { Commands } from './rules/commands.ts'
 import { Queue } from './rules/queue.ts'
 import { HAS_FAILED_CHILDREN } from './rules/refusals.ts'
+import { RunningJobs } from './running-jobs.ts'
 import type { Command, Outcome } from './store/batch.ts'
 import type { Origin } from './store/calls.ts'
 import type { Draft } from './store/draft.ts'
@@ -16,6 +17,7 @@ const FULL =
 export class QueueClient {
   readonly connection: Connection
   readonly name: string
+  readonly running: RunningJobs
   readonly #outlastsOutages: boolean
 
   /** With `outlastsOutages`, calls have no timeout until the connection is interrupted. */
@@ -26,6 +28,7 @@ export class QueueClient {
   ) {
     this.connection = connection
     this.name = name
+this.running = new RunningJobs(connection.store.host, name)
     this.#outlastsOutages = outlastsOutages
   }
 

@@ -17,21 +17,23 @@ interface Ending {
 
 export function workerMethods(client: QueueClient, options: Partial<WorkerOptions>) {
   const fetcher = new Fetcher(client, options)
+const { running } = client
   const finish = async (
     { id = '', opts }: Pick<MinimalJob, 'id' | 'opts'>,
     { keep, fetchNext, ...rest }: Ending,
   ) => {
-    const done = await client.run('finishJob', {
+    const command = client.run('finishJob', {
       id,
       retention: retentionOf(
         keep ?? options[rest.state === 'failed' ? 'removeOnFail' : 'removeOnComplete'],
       ),
       attempts: finite(opts.attempts) ?? 0,
       pointsMax: finite(options.metrics?.maxDataPoints),
-      next: fetchNext ? fetcher.fetchOf(rest.token) : undefined,
+      next: fetcher.nextOf(rest.token, fetchNext),
       ...rest,
     })
-    fetcher.noteFetched(done)
+const done = await fetcher.starting(rest.token, running.ending(id, command))
+fetcher.noteFetched(done)
     const hasNews = (done.job ?? done.limitedMs ?? done.dueMs) !== undefined
     return { finishedOn: done.finishedOn, result: hasNews ? nextJobOf(done) : [] }
   }
@@ -58,9 +60,9 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
       token = '0',
       { skipAttempt, fieldsToUpdate, fetchNext } = {},
     ) {
-      const next = fetchNext === true ? fetcher.fetchOf(token) : undefined
+      const next = fetcher.nextOf(token, fetchNext)
       const attempt = { isAttempt: skipAttempt !== true, texts: failureOf(fieldsToUpdate) }
-      const fetched = await client.run('delayJob', {
+      const command = client.run('delayJob', {
         id,
         token,
         fromMs,
@@ -68,14 +70,15 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
         next,
         ...attempt,
       })
-      fetcher.noteFetched(fetched)
+      const fetched = await fetcher.starting(token, running.ending(id, command))
+fetcher.noteFetched(fetched)
       return fetched.job === undefined ? [] : nextJobOf(fetched)
     },
     moveToWaitingChildren: (id, token, opts) =>
-      client.run('awaitChildren', { id, token, child: opts?.child }),
-    moveJobFromActiveToWait: (id, token = '0') => client.run('returnJob', { id, token }),
+      running.ending(id, client.run('awaitChildren', { id, token, child: opts?.child })),
+    moveJobFromActiveToWait: (id, token = '0') => running.ending(id, client.run('returnJob', { id, token })),
     retryJob: (id, lifo, token = '0', opts = {}) =>
-      client.run('retryJob', { id, token, lifo, texts: failureOf(opts.fieldsToUpdate) }),
+      running.ending(id, client.run('retryJob', { id, token, lifo, texts: failureOf(opts.fieldsToUpdate) })),
   } satisfies Partial<IQueueBackend>
 }
 
