@@ -62,6 +62,7 @@ import {
 import { TOPIC } from './topics/layout.ts'
 import { Publisher } from './topics/publisher.ts'
 import { subscribe, type Subscription, type TopicOptions } from './topics/subscription.ts'
+import { outsideTrace } from './tracing/background.ts'
 import { named } from './tracing/call-errors.ts'
 import { runCall, runStep, runUntraced } from './tracing/calls.ts'
 
@@ -211,7 +212,7 @@ return waits.length === 0 ? finish() : Promise.all(waits).then(finish)
     const isCancelled = (): boolean => options.signal?.aborted === true
     const term = async (lock: HeldLock): Promise<T> => {
       try {
-        const value = await work(lock.held)
+const value = await outsideTrace(() => work(lock.held))
         if (!isCancelled()) await lock.confirm()
         return value
       } catch (error) {
@@ -219,8 +220,8 @@ return waits.length === 0 ? finish() : Promise.all(waits).then(finish)
         throw error
       }
     }
-    for (;;) {
-      const { loss, result } = await this.locks.hold(claim, term, options)
+    for (let isRepeated = false; ; isRepeated = true) {
+      const { loss, result } = await this.locks.hold({ ...claim, isRepeated }, term, options)
       if ('value' in result) {
         if (loss === undefined || isCancelled()) return result.value
       } else if (loss === undefined || !mayFollowFromLoss(result.error)) throw result.error

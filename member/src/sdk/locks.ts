@@ -81,6 +81,8 @@ export interface Claim {
   readonly permits?: number
   /** The call rejects with LockTaken instead of waiting behind another contender. */
   readonly isTry?: true
+  /** The library campaigns again after a loss. Only the program's own first wait is traced. */
+  readonly isRepeated?: boolean
 }
 
 export class LockTaken extends Error {}
@@ -138,7 +140,7 @@ export class LockManager {
     options: LockOptions,
   ): Promise<Outcome<T>> {
     const { path, subject } = claim
-    const { lease, ticket, revision } = await (LOCK_WAITS.hasSubscribers
+    const { lease, ticket, revision } = await (LOCK_WAITS.hasSubscribers && claim.isRepeated !== true
       ? this.#acquireTraced(claim, options)
       : this.#acquire(claim, options))
     const acquisition = { subject, lease, ownership: ticket, revision }

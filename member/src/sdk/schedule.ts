@@ -24,6 +24,7 @@ import {
 import type { Held, HeldLock } from './held-lock.ts'
 import { isLockLost, mayFollowFromLoss } from './lock-loss.ts'
 import { HOLD_VALIDATORS, type LockManager, type TenureOptions } from './locks.ts'
+import { inBackground, outsideTrace } from './tracing/background.ts'
 
 /** The leader wakes at least this often, because the wall clock may have been set meanwhile. */
 const SLEEP_MS_MAX = 10_000
@@ -134,9 +135,9 @@ onEnd?.()
     const stopped = AbortSignal.any([locks.closed, options.signal ?? locks.closed])
     const subject = `the leadership of the schedule ${JSON.stringify(name)}`
     const claim = { path: `schedule/${name}/leader`, subject }
-    while (!stopped.aborted) {
+    for (let isRepeated = false; !stopped.aborted; isRepeated = true) {
       const { loss, result } = await locks
-        .hold(claim, (lock) => this.#lead(lock), options)
+        .hold({ ...claim, isRepeated }, (lock) => outsideTrace(() => this.#lead(lock)), options)
         .catch((error: unknown) => ({ loss: undefined, result: { error } }))
       if ('value' in result) throw result.value.error
       if (stopped.aborted || (loss !== undefined && mayFollowFromLoss(result.error))) continue
@@ -153,7 +154,7 @@ onEnd?.()
     const { held } = lock
     const { kv, signal } = held
     for (;;) {
-      const { value, revision } = await this.#retry(signal, () => kv.get(this.#key, { signal }))
+      const { value, revision } = await this.#retry(signal, () => kv.get(this.#key, inBackground({ signal })))
       const nowMs = await this.#retry(signal, () => this.#nowMs(signal))
       if (value === undefined) {
         await this.#write(held, { atMs: Math.floor(nowMs), attempt: 0, isPending: false }, 0)
@@ -242,10 +243,10 @@ this.#runningTick = undefined
     const text = JSON.stringify({ ...record, leader: held.token })
     return this.#retry(signal, async () => {
       try {
-        return (await kv.put(this.#key, text, { ifRevision })).revision
+        return (await kv.put(this.#key, text, inBackground({ ifRevision }))).revision
       } catch (error) {
         if (!hasCode(error, 'CONDITION_FAILED')) throw error
-        const { value, revision } = await kv.get(this.#key)
+        const { value, revision } = await kv.get(this.#key, inBackground({}))
         return value === text ? revision : undefined
       }
     })

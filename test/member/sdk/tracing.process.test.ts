@@ -1,5 +1,6 @@
 // Tracing with OpenTelemetry's real SDK, Express and three member processes.
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
@@ -7,8 +8,13 @@ import * as api from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { type HistogramMetricData, MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
+import { Queue, Worker } from 'bullmq'
 import express from 'express'
+import { Server } from 'socket.io'
 import { expect, onTestFinished, test } from 'vitest'
+import { createBackend } from '../../../member/src/sdk/adapters/bullmq/bullmq.ts'
+import { KeyvRaftbase } from '../../../member/src/sdk/adapters/keyv/keyv.ts'
+import { createAdapter } from '../../../member/src/sdk/adapters/socket-io/socket-io.ts'
 import {
   connect,
   type ConnectionTrace,
@@ -19,7 +25,7 @@ import {
 import { DEADLINE_MS } from '../../support/eventually.ts'
 import { ProcessCluster } from '../../support/process-cluster.ts'
 import { settingsOf } from './embed/support/embedded.ts'
-import { Program } from './program.ts'
+import { LOST, Program } from './program.ts'
 
 class Reader extends MetricReader {
   protected async onShutdown(): Promise<void> {}
@@ -145,4 +151,74 @@ test('a client publishes when its cluster begins and ceases to serve it', async 
   await expect.poll(() => statesOf(member.name).filter(Boolean)).toEqual([true])
   await client.close()
   await expect.poll(() => statesOf(client.name)).toEqual([false, true, false])
+})
+
+/** Returns a function that lists the spans so far, and marks those outside any request as roots. */
+function traceNames(): () => string[] {
+  const { spans } = startTracing()
+  return () => spans().map(({ name, parentSpanContext }) => (parentSpanContext ? name : `root ${name}`)).toSorted()
+}
+
+const inRequest = <T>(work: () => T): T => api.trace.getTracer('test').startActiveSpan('request', work)
+
+test("lasting work leaves the request that started it, and keeps the program's own context", async () => {
+  const names = traceNames()
+  const program = new Program()
+  await using cluster = program.cluster
+  const tenant = new AsyncLocalStorage<string>()
+  const runs: unknown[] = []
+  const work = async ({ signal }: { signal: AbortSignal }) => {
+    runs.push(tenant.getStore())
+    await Promise.all([cluster.kv.increment('runs'), once(signal, 'abort')])
+  }
+  await tenant.run('a', inRequest, async () => {
+    void cluster.lead('a', work)
+    void cluster.schedule('a', '* * * * * *', work, { interrupted: 'retry' })
+    void cluster.partitions('a', 1, work)
+    await program.pass(3000)
+    for (const prefix of ['lead/', 'schedule/a/leader']) await cluster.kv.delete({ prefix })
+    await program.pass(3000)
+  })
+  expect(runs).toEqual(Array(5).fill('a'))
+  expect(names()).toEqual(['kv.delete', 'kv.delete', 'lead', ...runs.map(() => 'root kv.increment'), 'schedule'])
+})
+
+test("of Socket.IO's messages, only the program's own have spans", async () => {
+  const names = traceNames()
+  const program = new Program()
+  await using cluster = program.cluster
+  const start = () => new Server({ adapter: createAdapter(cluster) })
+  const [a, b] = [start(), inRequest(start)]
+  b.on('isTraced', (answer) => answer(api.trace.getActiveSpan() !== undefined))
+  await program.pass(3000)
+  expect(await inRequest(() => a.serverSideEmitWithAck('isTraced'))).toEqual([false])
+  await program.pass(0)
+  expect(names()).toEqual(['publish'])
+})
+
+test("each add of a BullMQ job has a span in its request, and the worker's calls have none", async () => {
+  const names = traceNames()
+  await using cluster = new Program().cluster
+  const backend = createBackend(cluster)
+  const queue = new Queue('q', { connection: {}, skipMetasUpdate: true }, backend)
+  const worker = inRequest(() => new Worker('q', async () => {}, { connection: {} }, backend))
+  const adds = [1, 2, 3].map((data) => inRequest(() => queue.add('job', data)))
+  await Promise.all([once(worker, 'completed'), ...adds])
+  await Promise.all([worker.close(), queue.close()])
+  expect(names()).toEqual(adds.map(() => 'bullmq.write'))
+})
+
+test("an adapter's probes and delayed deletions have no spans", async () => {
+  const names = traceNames()
+  const program = new Program()
+  await using cluster = program.cluster
+  const store = new KeyvRaftbase(cluster, { logger: { info() {}, warn() {} } })
+  await inRequest(() => store.set('a', '1'))
+  program.intercept = async () => LOST
+  const [cleared] = await Promise.allSettled([inRequest(() => store.clear()), program.pass(5000)])
+  expect(cleared.status).toBe('rejected')
+  const { revision } = program.member.store
+  program.intercept = (_method, send) => send()
+  await expect.poll(() => program.pass(1000).then(() => program.member.store.revision)).toBeGreaterThan(revision)
+  expect(names()).toEqual(['kv.delete', 'kv.put'])
 })

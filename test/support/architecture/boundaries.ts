@@ -267,6 +267,8 @@ export const BOUNDARIES: readonly ModuleBoundary[] = [
       { path: 'member/src/sdk/options.ts', typesOnly: true },
       { path: 'member/src/client/warning-codes.ts', typesOnly: true },
       member('sdk/warnings.ts'),
+member('sdk/tracing/background.ts'),
+member('sdk/tracing/channels.ts'),
       member('sdk/adapters/adapter-options.ts'),
       member('sdk/adapters/cluster-handle.ts'),
       member('sdk/adapters/versions.ts'),

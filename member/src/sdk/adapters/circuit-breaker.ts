@@ -8,6 +8,7 @@ import type { CallOptions } from '../../client/channel.ts'
 import { isTransient } from '../../client/failures.ts'
 import { isBacklog, type QueueOptions, SILENCE_MS } from '../../client/queue-timeouts.ts'
 import { WARNING_CODES, type WarningKind } from '../../client/warning-codes.ts'
+import { inBackground } from '../tracing/background.ts'
 import { warnProcess } from '../warnings.ts'
 import { ADAPTER_TIMEOUT_MS, type AdapterOptions, type ClusterSource } from './adapter-options.ts'
 import { ClusterHandle } from './cluster-handle.ts'
@@ -166,7 +167,7 @@ export class CircuitBreaker {
   /** Returns the failure if the cluster is unavailable. The next call will meet any other error. */
   async #probe(timeoutMs: number): Promise<RaftbaseError | undefined> {
     try {
-      await this.handle.whenOpen(timeoutMs, ({ kv }, call) => kv.get(this.#options.prefix, call))
+      await this.handle.whenOpen(timeoutMs, ({ kv }, call) => kv.get(this.#options.prefix, inBackground(call)))
       return undefined
     } catch (error) {
       return error instanceof RaftbaseError && isOutage(error) && !isBacklog(error)

@@ -24,6 +24,7 @@ import { checkDefinition, type MachineDefinition } from '../machine/definition.t
 import { CallTimeout } from '../call-timeout.ts'
 import { idToRemove, listMembers, moveLeader, removeById } from '../membership.ts'
 import { CALL_VALIDATORS, checkOptions } from '../options.ts'
+import { outsideTrace } from '../tracing/background.ts'
 import { runUntraced } from '../tracing/calls.ts'
 import { warner } from '../warnings.ts'
 import { guarded, type CodedLogger, type MemberLogger } from './logger.ts'
@@ -110,7 +111,7 @@ export class EmbeddedMember extends Cluster {
         options.logger !== undefined || this.events.listenerCount('machineMissing') > 0,
       missing: (machine) => {
         this.#log.warn({ code: WARNING_CODES.machineMissing, machine }, MACHINE_MISSING)
-        this.events.emit('machineMissing', machine)
+        outsideTrace(() => this.events.emit('machineMissing', machine))
       },
       scanFailed: (err) => this.#log.debug({ err }, 'machines could not be listed'),
     })
@@ -333,7 +334,7 @@ export class EmbeddedMember extends Cluster {
     ])
     if (summary === this.#lastSummary) return
     this.#lastSummary = summary
-    this.events.emit('change', state)
+    outsideTrace(() => this.events.emit('change', state))
   }
 
   #fail(error: Error): void {
@@ -352,7 +353,7 @@ export class EmbeddedMember extends Cluster {
     // A member whose disk hangs never finishes stopping.
     if (error instanceof RaftbaseError && 'stalledMs' in error.details) this.#closing.reject(error)
     this.#endReadiness()
-    this.events.emit('failed', error)
+    outsideTrace(() => this.events.emit('failed', error))
   }
 
   #onStopped(): void {

@@ -5,6 +5,7 @@
 import { Buffer } from 'node:buffer'
 import type { Clock } from '../../../../lib/clock.ts'
 import type { Keys } from '../keys.ts'
+import { inBackground } from '../tracing/background.ts'
 import { type OldHead, pieceKey } from './layout.ts'
 import type { Storage } from './storage.ts'
 
@@ -32,22 +33,23 @@ export class OldSnapshots {
     json: string,
   ): Promise<void> {
     const { layout } = this.#storage
-    const found = await this.#keys.get(layout.keyOf('oldHead'))
+const call = inBackground({})
+    const found = await this.#keys.get(layout.keyOf('oldHead'), call)
     const last = found.value === undefined ? undefined : (JSON.parse(found.value) as OldHead)
     if (last !== undefined && last.revision >= revision) return
     const bytes = Buffer.from(json)
     const pieces = Math.ceil(bytes.length / PIECE_BYTES)
     for (let i = 0; i < pieces; i++) {
       const piece = bytes.subarray(i * PIECE_BYTES, (i + 1) * PIECE_BYTES)
-      await this.#keys.put(pieceKey(layout.piecesOf({ revision }), i), piece)
+      await this.#keys.put(pieceKey(layout.piecesOf({ revision }), i), piece, call)
     }
     const nowMs = this.#clock.wallMs()
     const before = last?.reached ?? []
     const isDue = nowMs - (before.at(-1)?.atMs ?? 0) >= REACHED_EVERY_MS
     const reached = (isDue ? [...before, { revision, atMs: nowMs }] : before).slice(-REACHED_MAX)
     const head = { revision, version, pieces, reached }
-    await this.#keys.put(layout.keyOf('oldHead'), head, { ifRevision: found.revision })
-    if (last !== undefined) await this.#keys.delete({ prefix: layout.piecesOf(last) })
+    await this.#keys.put(layout.keyOf('oldHead'), head, { ifRevision: found.revision, ...call })
+    if (last !== undefined) await this.#keys.delete({ prefix: layout.piecesOf(last) }, call)
     if (isDue) await this.#dropExpired(head)
   }
 

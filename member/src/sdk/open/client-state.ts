@@ -6,6 +6,7 @@ import { isTransient } from '../../client/failures.ts'
 import type { RpcClient } from '../../client/rpc-client.ts'
 import type { MemberEvents } from '../embed/member.ts'
 import { listMembers } from '../membership.ts'
+import { outsideTrace } from '../tracing/background.ts'
 
 /** The state that every opened cluster has. That of a member has more fields. */
 export interface ClusterState {
@@ -73,6 +74,6 @@ export class ClientState {
     const state = { isReady }
     this.current = state
     // An error of a listener is the program's, and must not end the checks or reject `close`.
-    queueMicrotask(() => this.events.emit('change', state))
+    queueMicrotask(() => outsideTrace(() => this.events.emit('change', state)))
   }
 }

@@ -9,6 +9,7 @@ import type { Held } from '../held-lock.ts'
 import type { Session } from '../instances/registration.ts'
 import { Keys } from '../keys.ts'
 import { isLockLost, type Loss, lossError, mayFollowFromLoss } from '../lock-loss.ts'
+import { outsideTrace } from '../tracing/background.ts'
 import type { Ownership } from './table.ts'
 
 /** Work that has run for this long before it fails is restarted after the shortest delay again. */
@@ -91,7 +92,7 @@ export class Runs {
     for (const run of kept) {
       if (run.settled !== undefined || this.#busy.has(run.ownership.key)) continue
       // Earlier work of this loop may have blocked the event loop or closed the partitions.
-      if (session.checkLoss() === undefined && run.state === 'wanted') void this.#run(run)
+      if (session.checkLoss() === undefined && run.state === 'wanted') void outsideTrace(() => this.#run(run))
     }
     return [...this.#runs.values()]
       .filter(({ state, settled }) => state === 'stopped' && settled?.signal.aborted !== false)

@@ -3,12 +3,13 @@
 
 import type { RpcClient } from '../../client/rpc-client.ts'
 import { followsFromClose } from '../own-close.ts'
+import { isBackground } from './background.ts'
 import { type Call, keyOf, named } from './call-errors.ts'
 import { CALLS } from './channels.ts'
 
 /** Calls `begin` at once, and settles as it does. An error that it throws becomes a rejection. */
 export function runCall<T>(rpc: RpcClient, call: Call, begin: () => Promise<T>): Promise<T> {
-  return run(rpc, call, begin, CALLS.hasSubscribers)
+  return run(rpc, call, begin, CALLS.hasSubscribers && !isBackground(call.options))
 }
 
 /** Runs a call whose duration says nothing about the cluster, such as one that runs a lock's work. */

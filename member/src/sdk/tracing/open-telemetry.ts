@@ -7,6 +7,7 @@ import type * as OpenTelemetry from '@opentelemetry/api'
 import { systemClock } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { checkArgument, checkOptions, FLAG, type Validator } from '../options.ts'
+import { type Detachment, DETACHMENTS } from './background.ts'
 import { CALLS, LOCK_WAITS } from './channels.ts'
 import type { CallTrace, LockTrace } from './messages.ts'
 
@@ -65,8 +66,21 @@ export function traceCalls(api: OpenTelemetryApi, options: TraceOptions = {}): (
   const stops = [
     follow(CALLS, recorder(api as Api, CALL_METRIC, options)),
     follow(LOCK_WAITS, recorder(api as Api, LOCK_METRIC, options)),
+detachCallbacks(api as Api),
   ]
   return () => stops.forEach((stop) => stop())
+}
+
+/** A program may have passed only the parts that `OpenTelemetryApi` requires. */
+function detachCallbacks({ context, ROOT_CONTEXT }: Partial<Api>): () => void {
+  if (context === undefined || ROOT_CONTEXT === undefined) return () => undefined
+  const detach = (message: unknown): void => {
+    const detachment = message as Detachment
+    const { run } = detachment
+    detachment.run = () => context.with(ROOT_CONTEXT, run)
+  }
+  DETACHMENTS.subscribe(detach)
+  return () => DETACHMENTS.unsubscribe(detach)
 }
 
 /** `start` is published in the caller's own context, before the call joins a batch. */

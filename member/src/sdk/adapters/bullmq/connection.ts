@@ -124,7 +124,7 @@ export class Connection {
       failingSinceMs = Infinity
       await host.handle
         .whenOpen(RENEWAL.timeoutMs, async ({ kv }, call) => {
-          const options = { ttlSeconds: CLIENT_TTL_SECONDS, ...call }
+          const options = { ttlSeconds: CLIENT_TTL_SECONDS, ...host.call, ...call }
           if ((await kv.touch(key, options)) === undefined)
             await kv.put(key, `id=${id} name=${name}`, options)
         })
@@ -138,7 +138,7 @@ export class Connection {
       onListed()
       await host.pause(delayMs, signal)
     }
-    await host.handle.whenOpen(host.timeoutMs, ({ kv }, call) => kv.delete(key, call)).catch(report)
+    await host.handle.whenOpen(host.timeoutMs, ({ kv }, call) => kv.delete(key, { ...host.call, ...call })).catch(report)
   }
 }
 

@@ -1,6 +1,7 @@
 // Runs typed commands and queries on one queue, and turns their outcomes into results or errors.
 
 import { RaftbaseError } from '../../../../../lib/errors.ts'
+import { CALLS } from '../../tracing/channels.ts'
 import type { Connection } from './connection.ts'
 import type { Commands } from './rules/commands.ts'
 import { Queue } from './rules/queue.ts'
@@ -36,9 +37,8 @@ this.running = new RunningJobs(connection.store.host, name)
     name: Name,
     args: Parameters<Commands[Name]>[1],
   ): Promise<ReturnType<Commands[Name]>> {
-    const { connection } = this
     const command = { name, queue: this.name, args }
-    const { value, error } = await connection.track(() => this.#execute(command))
+    const { value, error } = await this.#track('bullmq.write', () => this.#execute(command))
     if (error === undefined) return value as ReturnType<Commands[Name]>
     // BullMQ does not retry a job that has failed with an error of this name.
     const kind = error.code === HAS_FAILED_CHILDREN ? { name: 'UnrecoverableError' } : {}
@@ -47,7 +47,7 @@ this.running = new RunningJobs(connection.store.host, name)
 
   read<T>(query: (queue: Queue) => T): Promise<T> {
     const { connection } = this
-    return connection.track(() =>
+    return this.#track('bullmq.read', () =>
       connection.store.query((draft) => query(this.#queueOf(draft)), this.#origin),
     )
   }
@@ -59,6 +59,13 @@ this.running = new RunningJobs(connection.store.host, name)
   ): Promise<T | undefined> {
     const { store, blocking } = this.connection
     return store.waitFor((draft) => query(this.#queueOf(draft)), timeoutMs, blocking)
+  }
+
+  /** A producer's call is traced in its caller's context. Workers and listeners call by themselves. */
+  #track<T>(call: string, begin: () => Promise<T>): Promise<T> {
+    const { connection } = this
+    if (this.#outlastsOutages || !CALLS.hasSubscribers) return connection.track(begin)
+    return CALLS.tracePromise(() => connection.track(begin), { call, key: this.name })
   }
 
   /** A worker waits for space, because BullMQ fails a job whose completion was rejected. */

@@ -8,6 +8,7 @@ import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Cluster } from '../../cluster.ts'
 import { TTL_SECONDS_MAX } from '../../expiry.ts'
 import { checkArgument, type Validator } from '../../options.ts'
+import { inBackground } from '../../tracing/background.ts'
 import { warnProcess } from '../../warnings.ts'
 import {
   ADAPTER_VALIDATORS,
@@ -71,7 +72,7 @@ export class KeyvRaftbase {
     const report = { adapter: ADAPTER, consequence: 'the cache misses' }
     this.#breaker = new CircuitBreaker(cluster, { ...options, ...report, prefix })
     this.#stale = new StaleKeys(
-      (target) => this.#remove(target),
+      (target) => this.#breaker.run((call) => this.#kv.delete(target, inBackground(call))),
       () => this.#breaker.handle.isClosing,
     )
     // Only Keyv 6 reads this property. If it is undefined, Keyv 6 passes relative TTLs as Keyv 5

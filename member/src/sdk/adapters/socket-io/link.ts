@@ -8,6 +8,7 @@ import { TIMEOUT_MS } from '../../../client/rpc-client.ts'
 import type { CallOptions } from '../../../client/channel.ts'
 import type { ProgramTimes } from '../../../client/running-time.ts'
 import { messagesOf, prefixOf, PUBLISHER_ID_LENGTH } from '../../topics/layout.ts'
+import { inBackground, isBackground, outsideTrace } from '../../tracing/background.ts'
 import { ADAPTER_TIMEOUT_MS, type AdapterOptions, type ClusterSource } from '../adapter-options.ts'
 import { CircuitBreaker } from '../circuit-breaker.ts'
 import type { Position, Posted } from './backlog.ts'
@@ -69,7 +70,7 @@ export class Link {
     // The subscription has to precede the first hello, or it could miss the answers.
     this.#breaker.handle.onSettled((failure) => {
       if (failure !== undefined) return this.#closed.abort()
-      void this.#listen()
+      void outsideTrace(() => this.#listen())
       void this.#keepBeating()
     })
   }
@@ -110,7 +111,8 @@ export class Link {
   /** Throws if the body cannot be encoded. Any later failure is reported. */
   send(namespace: string, body: unknown, to?: string): void {
     const bytes = this.encode({ kind: 'message', namespace, to }, body)
-    this.post(bytes).catch((error: unknown) => this.report(error))
+// A message to one server is a response, which no request of this program has caused.
+this.post(bytes, to === undefined ? {} : inBackground({})).catch((error: unknown) => this.report(error))
   }
 
   /** Adds the answers of all other servers to `items`, which keeps them even after a failure. */
@@ -125,7 +127,7 @@ export class Link {
     const partCount = Math.max(1, Math.ceil(items.length / PART_ITEMS))
     const isUndefined = items.length === 1 && items[0] === undefined
     const post = async (part: Pick<Answer, 'items' | 'failure'>): Promise<void> =>
-      this.post(this.encode({ kind: 'answer', to }, { requestId, partCount, isUndefined, ...part }))
+      this.post(this.encode({ kind: 'answer', to }, { requestId, partCount, isUndefined, ...part }), inBackground({}))
     try {
       const starts = Array.from({ length: partCount }, (_, part) => part * PART_ITEMS)
       await Promise.all(starts.map((at) => post({ items: items.slice(at, at + PART_ITEMS) })))
@@ -153,7 +155,7 @@ export class Link {
     if (this.#breaker.isOpen) return
     const bye = this.encode({ kind: 'bye' })
     // This fails if the whole cluster is stopping. Other servers notice the missing heartbeats.
-    await this.post(bye, { timeoutMs: this.timeoutMs }).catch(() => undefined)
+    await this.post(bye, inBackground({ timeoutMs: this.timeoutMs })).catch(() => undefined)
   }
 
   async #ask(question: Question, items: unknown[]): Promise<void> {
@@ -179,14 +181,14 @@ export class Link {
   async post(bytes: Uint8Array, options?: CallOptions): Promise<void> {
     const timeoutMs = options?.timeoutMs ?? Math.max(TIMEOUT_MS, this.timeoutMs)
     await this.#breaker.handle.whenOpen(timeoutMs, (cluster, call) =>
-      cluster.publish(this.#topic, bytes, call),
+      cluster.publish(this.#topic, bytes, isBackground(options) ? inBackground(call) : call),
     )
   }
 
   /** Returns the time of the first hello. */
   async #beat(options: CallOptions): Promise<number> {
     const kind = this.#greetedAtMs === undefined ? 'hello' : 'alive'
-    await this.post(this.encode({ kind }), options)
+    await this.post(this.encode({ kind }), inBackground(options))
     this.#greetedAtMs ??= this.times.running.clock.monotonicMs()
     return this.#greetedAtMs
   }
@@ -249,7 +251,7 @@ export class Link {
     else if (kind === 'answer') this.#peers.answer(from, envelope.readBody() as Answer)
     else if (kind === 'hello') {
       const reply = this.encode({ kind: 'alive', to: from })
-      this.post(reply).catch((error: unknown) => this.report(error))
+      this.post(reply, inBackground({})).catch((error: unknown) => this.report(error))
     }
   }
 }

@@ -6,6 +6,7 @@
 // events of server S up to its number 7.
 
 import { type ClusterMessage, MessageType, type Session } from 'socket.io-adapter'
+import { inBackground } from '../../tracing/background.ts'
 import { Backlog, type Position, type Posted } from './backlog.ts'
 import { decodeEnvelope, type Envelope, EVENT_PACKET, type Header } from './envelope.ts'
 import type { Link } from './link.ts'
@@ -169,7 +170,7 @@ export class Recovery {
     const bytes = this.#link.encode({ kind, namespace, number: this.#number + 1 }, body)
     const number = ++this.#number
     this.#sent.set(number, bytes)
-    this.#link.post(bytes).catch((error: unknown) => {
+    this.#link.post(bytes, kind === 'message' ? {} : inBackground({})).catch((error: unknown) => {
       this.#sent.delete(number)
       this.#link.report(error)
     })

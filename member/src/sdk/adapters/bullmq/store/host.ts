@@ -11,6 +11,7 @@ import {
 import { type Prng, randomId, systemPrng } from '../../../../../../lib/prng.ts'
 import type { Warn } from '../../../../client/warning-codes.ts'
 import type { CallOptions, ErrorCode, Keys, RaftbaseError } from '../../../index.ts'
+import { inBackground } from '../../../tracing/background.ts'
 import { warner } from '../../../warnings.ts'
 import type { AdapterLogger } from '../../adapter-options.ts'
 import type { ClusterHandle } from '../../cluster-handle.ts'
@@ -65,7 +66,8 @@ export class Host {
     this.handle = handle
     this.layout = layoutOf(name)
     this.timeoutMs = timeoutMs
-    this.call = { timeoutMs }
+// The store's calls serve many requests at once, so they belong to the trace of none.
+this.call = inBackground({ timeoutMs })
     this.clock = runtime.clock
     this.prng = runtime.prng
     this.newId = runtime.newId
