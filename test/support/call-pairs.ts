@@ -49,7 +49,10 @@ type Rare =
 
 function clusterCalls(
   cluster: Cluster,
-): AllOf<Cluster, Rare | 'kv' | 'registration' | 'isClosing' | 'times' | 'finishBeforeClose' | 'closeWaits'> {
+): AllOf<
+  Cluster,
+  Rare | 'kv' | 'registration' | 'isClosing' | 'times' | 'finishBeforeClose' | 'closeWaits'
+> {
   let count = 0
   // The holders of one lock are meant to take turns, so these share only the key that they write.
   const name = () => String(count++)

@@ -118,9 +118,9 @@ export class Cluster {
 
   /** @internal Runs `close` after running jobs and earlier writes, and synchronously if there are none. */
   protected afterWrites(close: () => Promise<void>): Promise<void> {
-const finish = () => this.#rpc.finishWrites()?.then(close) ?? close()
-const waits = [...this.closeWaits].flatMap((wait) => wait() ?? [])
-return waits.length === 0 ? finish() : Promise.all(waits).then(finish)
+    const finish = () => this.#rpc.finishWrites()?.then(close) ?? close()
+    const waits = [...this.closeWaits].flatMap((wait) => wait() ?? [])
+    return waits.length === 0 ? finish() : Promise.all(waits).then(finish)
   }
 
   /**
@@ -212,7 +212,7 @@ return waits.length === 0 ? finish() : Promise.all(waits).then(finish)
     const isCancelled = (): boolean => options.signal?.aborted === true
     const term = async (lock: HeldLock): Promise<T> => {
       try {
-const value = await outsideTrace(() => work(lock.held))
+        const value = await outsideTrace(() => work(lock.held))
         if (!isCancelled()) await lock.confirm()
         return value
       } catch (error) {

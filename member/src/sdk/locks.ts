@@ -140,7 +140,8 @@ export class LockManager {
     options: LockOptions,
   ): Promise<Outcome<T>> {
     const { path, subject } = claim
-    const { lease, ticket, revision } = await (LOCK_WAITS.hasSubscribers && claim.isRepeated !== true
+    const { lease, ticket, revision } = await (LOCK_WAITS.hasSubscribers &&
+    claim.isRepeated !== true
       ? this.#acquireTraced(claim, options)
       : this.#acquire(claim, options))
     const acquisition = { subject, lease, ownership: ticket, revision }

@@ -120,13 +120,15 @@ export class Schedule {
   async run(locks: LockManager): Promise<void> {
     if (locks.closed.aborted) throw closedError()
     const onEnd = this.#rpc.timeObserver?.addSchedule(this.#definition.name)
-const ended = new AbortController()
-locks.closed.addEventListener('abort', () => this.#reportInterruption(), { signal: ended.signal })
+    const ended = new AbortController()
+    locks.closed.addEventListener('abort', () => this.#reportInterruption(), {
+      signal: ended.signal,
+    })
     try {
       await this.#campaign(locks)
     } finally {
-ended.abort()
-onEnd?.()
+      ended.abort()
+      onEnd?.()
     }
   }
 
@@ -154,7 +156,9 @@ onEnd?.()
     const { held } = lock
     const { kv, signal } = held
     for (;;) {
-      const { value, revision } = await this.#retry(signal, () => kv.get(this.#key, inBackground({ signal })))
+      const { value, revision } = await this.#retry(signal, () =>
+        kv.get(this.#key, inBackground({ signal })),
+      )
       const nowMs = await this.#retry(signal, () => this.#nowMs(signal))
       if (value === undefined) {
         await this.#write(held, { atMs: Math.floor(nowMs), attempt: 0, isPending: false }, 0)
@@ -218,11 +222,11 @@ onEnd?.()
     const tick = { kv, signal, token, scheduledAt: new Date(record.atMs), attempt: record.attempt }
     const finish = () => this.#write(held, { ...record, isPending: false }, token)
     try {
-this.#runningTick = tick
+      this.#runningTick = tick
       await work(tick)
-this.#runningTick = undefined
+      this.#runningTick = undefined
     } catch (error) {
-this.#runningTick = undefined
+      this.#runningTick = undefined
       if (signal.aborted && (error === signal.reason || mayFollowFromLoss(error))) return undefined
       // LOCK_LOST may come from another lock. This write fails if it means the schedule's own.
       if (isLockLost(error)) await finish()

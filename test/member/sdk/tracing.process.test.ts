@@ -156,10 +156,14 @@ test('a client publishes when its cluster begins and ceases to serve it', async 
 /** Returns a function that lists the spans so far, and marks those outside any request as roots. */
 function traceNames(): () => string[] {
   const { spans } = startTracing()
-  return () => spans().map(({ name, parentSpanContext }) => (parentSpanContext ? name : `root ${name}`)).toSorted()
+  return () =>
+    spans()
+      .map(({ name, parentSpanContext }) => (parentSpanContext ? name : `root ${name}`))
+      .toSorted()
 }
 
-const inRequest = <T>(work: () => T): T => api.trace.getTracer('test').startActiveSpan('request', work)
+const inRequest = <T>(work: () => T): T =>
+  api.trace.getTracer('test').startActiveSpan('request', work)
 
 test("lasting work leaves the request that started it, and keeps the program's own context", async () => {
   const names = traceNames()
@@ -180,7 +184,13 @@ test("lasting work leaves the request that started it, and keeps the program's o
     await program.pass(3000)
   })
   expect(runs).toEqual(Array(5).fill('a'))
-  expect(names()).toEqual(['kv.delete', 'kv.delete', 'lead', ...runs.map(() => 'root kv.increment'), 'schedule'])
+  expect(names()).toEqual([
+    'kv.delete',
+    'kv.delete',
+    'lead',
+    ...runs.map(() => 'root kv.increment'),
+    'schedule',
+  ])
 })
 
 test("of Socket.IO's messages, only the program's own have spans", async () => {
@@ -219,6 +229,8 @@ test("an adapter's probes and delayed deletions have no spans", async () => {
   expect(cleared.status).toBe('rejected')
   const { revision } = program.member.store
   program.intercept = (_method, send) => send()
-  await expect.poll(() => program.pass(1000).then(() => program.member.store.revision)).toBeGreaterThan(revision)
+  await expect
+    .poll(() => program.pass(1000).then(() => program.member.store.revision))
+    .toBeGreaterThan(revision)
   expect(names()).toEqual(['kv.delete', 'kv.put'])
 })

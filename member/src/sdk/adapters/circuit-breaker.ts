@@ -167,7 +167,9 @@ export class CircuitBreaker {
   /** Returns the failure if the cluster is unavailable. The next call will meet any other error. */
   async #probe(timeoutMs: number): Promise<RaftbaseError | undefined> {
     try {
-      await this.handle.whenOpen(timeoutMs, ({ kv }, call) => kv.get(this.#options.prefix, inBackground(call)))
+      await this.handle.whenOpen(timeoutMs, ({ kv }, call) =>
+        kv.get(this.#options.prefix, inBackground(call)),
+      )
       return undefined
     } catch (error) {
       return error instanceof RaftbaseError && isOutage(error) && !isBacklog(error)

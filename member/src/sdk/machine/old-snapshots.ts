@@ -33,7 +33,7 @@ export class OldSnapshots {
     json: string,
   ): Promise<void> {
     const { layout } = this.#storage
-const call = inBackground({})
+    const call = inBackground({})
     const found = await this.#keys.get(layout.keyOf('oldHead'), call)
     const last = found.value === undefined ? undefined : (JSON.parse(found.value) as OldHead)
     if (last !== undefined && last.revision >= revision) return

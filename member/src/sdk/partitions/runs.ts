@@ -92,7 +92,8 @@ export class Runs {
     for (const run of kept) {
       if (run.settled !== undefined || this.#busy.has(run.ownership.key)) continue
       // Earlier work of this loop may have blocked the event loop or closed the partitions.
-      if (session.checkLoss() === undefined && run.state === 'wanted') void outsideTrace(() => this.#run(run))
+      if (session.checkLoss() === undefined && run.state === 'wanted')
+        void outsideTrace(() => this.#run(run))
     }
     return [...this.#runs.values()]
       .filter(({ state, settled }) => state === 'stopped' && settled?.signal.aborted !== false)

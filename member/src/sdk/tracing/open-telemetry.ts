@@ -66,7 +66,7 @@ export function traceCalls(api: OpenTelemetryApi, options: TraceOptions = {}): (
   const stops = [
     follow(CALLS, recorder(api as Api, CALL_METRIC, options)),
     follow(LOCK_WAITS, recorder(api as Api, LOCK_METRIC, options)),
-detachCallbacks(api as Api),
+    detachCallbacks(api as Api),
   ]
   return () => stops.forEach((stop) => stop())
 }

@@ -13,7 +13,9 @@ async function running(work: (program: Program) => Promise<unknown>, attempts = 
   const program = new Program()
   const options = { connection: {} }
   const queue = new Queue('q', options, createBackend(new Program(program.member).cluster))
-  const jobs = await queue.addBulk([1, 2].map((data) => ({ name: 'job', data, opts: { attempts } })))
+  const jobs = await queue.addBulk(
+    [1, 2].map((data) => ({ name: 'job', data, opts: { attempts } })),
+  )
   const warnings: unknown[] = []
   const logger = { info() {}, warn: (...line: unknown[]) => void warnings.push(line) }
   const backend = createBackend(program.cluster, { logger })
@@ -30,15 +32,18 @@ test.each([
   ['completed', 'resolve', 1],
   ['failed', 'reject', 1],
   ['waiting', 'reject', 2],
-] as const)('close() waits until a job is %s, and no other starts', async (state, end, attempts) => {
-  const work = Promise.withResolvers<unknown>()
-  const { program, warnings, states } = await running(() => work.promise, attempts)
-  const closed = Promise.all([program.cluster.close(), program.cluster.close()])
-  await setImmediate()
-  work[end](new Error('ended'))
-  await closed
-  expect([await states(), warnings]).toEqual([[state, 'waiting'], []])
-})
+] as const)(
+  'close() waits until a job is %s, and no other starts',
+  async (state, end, attempts) => {
+    const work = Promise.withResolvers<unknown>()
+    const { program, warnings, states } = await running(() => work.promise, attempts)
+    const closed = Promise.all([program.cluster.close(), program.cluster.close()])
+    await setImmediate()
+    work[end](new Error('ended'))
+    await closed
+    expect([await states(), warnings]).toEqual([[state, 'waiting'], []])
+  },
+)
 
 test('close() gives up a job that awaits it, and says so once', async () => {
   const { worker, warnings, states } = await running(({ cluster }) => cluster.close())

@@ -191,6 +191,7 @@ test('a logger that throws, as on a full disk, costs log lines and nothing else'
   await member.kv.put('a', '1')
   await member.close()
   expect(lines).toContainEqual({
+    code: 'RAFTBASE_NOTICE',
     droppedCount: 2,
     message: 'log lines were dropped: the logger threw an error',
   })

@@ -67,7 +67,7 @@ test('close crashes no loop and no call that is not awaited, but other errors st
     await Promise.all([cluster.watch(), machine.subscribe()].map((loop) => Array.fromAsync(loop)))
     console.log('finished')`
   // The transaction waits for the close, so that cannot complete it.
-  const warnings = matching(/^close\(\) gave up .*\(at most 1\)/)
+  const warnings = matching(/^close\(\) gave up .*\(at most 1\)/, /interrupted the tick/)
   expect(await run(body)).toEqual({ out: 'finished', warnings })
   const ownError = `cluster.lead('c', async () => { await cluster.close(); throw new Error('own') })`
   await expect(run(ownError)).rejects.toThrow('Error: own')

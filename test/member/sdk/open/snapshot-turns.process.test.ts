@@ -17,19 +17,25 @@ test('a snapshot waits its turn, until its timeout or its signal', async () => {
   cluster.start(cluster.member('n1'))
   const url = `http://127.0.0.1:${(await cluster.agreedLeader()).clientPort}`
   await using client = await openCluster({ endpoints: url })
-  for (const key of 'abcd') await client.kv.put(key, 'x'.repeat(900_000), { timeoutMs: DEADLINE_MS })
+  for (const key of 'abcd')
+    await client.kv.put(key, 'x'.repeat(900_000), { timeoutMs: DEADLINE_MS })
   // These transfers stall, because nothing reads them.
   const others = Array.from({ length: SNAPSHOT_EXPORTS_MAX }, () => connect(url))
   const endOthers = () => others.forEach((session) => session.destroy())
   onTestFinished(endOthers)
   const headers = { ':method': 'POST', ':path': SNAPSHOT_PATH, 'content-type': 'application/grpc' }
-  for (const session of others) await once(session.request(headers).end(Buffer.alloc(5)), 'readable')
+  for (const session of others)
+    await once(session.request(headers).end(Buffer.alloc(5)), 'readable')
 
-  const save = (name: string, options = {}) => client.saveSnapshot(join(cluster.directory, `saved-${name}`), options)
+  const save = (name: string, options = {}) =>
+    client.saveSnapshot(join(cluster.directory, `saved-${name}`), options)
   const cancelling = new AbortController()
   const cancelled = save('cancelled', { signal: cancelling.signal })
   const patient = Promise.all(['a', 'b', 'c'].map((name) => save(name)))
-  await expect(save('late', { timeoutMs: 3000 })).rejects.toMatchObject({ code: 'OVERLOADED', details: { timeoutMs: 3000 } })
+  await expect(save('late', { timeoutMs: 3000 })).rejects.toMatchObject({
+    code: 'OVERLOADED',
+    details: { timeoutMs: 3000 },
+  })
   cancelling.abort(new Error('cancelled'))
   await expect(cancelled).rejects.toBe(cancelling.signal.reason)
   endOthers()

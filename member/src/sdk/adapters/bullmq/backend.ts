@@ -55,8 +55,8 @@ class Backend extends EventEmitter {
     const { name } = identity.options
     if (identity.role !== 'sibling') this.#connection.onError = (error) => this.emit('error', error)
     if (identity.role !== 'worker') return
-client.running.open()
-      this.#connection.announce(this.clientName(name ? `:w:${name}` : ''))
+    client.running.open()
+    this.#connection.announce(this.clientName(name ? `:w:${name}` : ''))
   }
 
   get closing(): Promise<void> | undefined {
@@ -70,7 +70,7 @@ client.running.open()
 
   async close(isForced = false): Promise<void> {
     if (this.#identity.role !== 'sibling') await this.#connection.close(isForced)
-if (this.#identity.role === 'worker') this.#client.running.close(isForced)
+    if (this.#identity.role === 'worker') this.#client.running.close(isForced)
   }
 
   disconnect(): Promise<void> {

@@ -138,7 +138,9 @@ export class Connection {
       onListed()
       await host.pause(delayMs, signal)
     }
-    await host.handle.whenOpen(host.timeoutMs, ({ kv }, call) => kv.delete(key, { ...host.call, ...call })).catch(report)
+    await host.handle
+      .whenOpen(host.timeoutMs, ({ kv }, call) => kv.delete(key, { ...host.call, ...call }))
+      .catch(report)
   }
 }
 

@@ -92,10 +92,10 @@ export class Fetcher {
         else if (this.#leadMs > 0) await store.host.pause(this.#leadMs, blocking)
         if (blocking.aborted) return {}
       }
-if (!this.#client.running.mayFetch && LOOP_TOKEN.test(token)) {
-await store.host.pause(CLOSING_FETCH_MS, blocking)
-return {}
-}
+      if (!this.#client.running.mayFetch && LOOP_TOKEN.test(token)) {
+        await store.host.pause(CLOSING_FETCH_MS, blocking)
+        return {}
+      }
       const fetch = this.fetchOf(token, this.#state === 'overtakes' || undefined)
       const fetched = await this.starting(token, this.#client.run('fetchJob', fetch))
       this.#state = 'ready'

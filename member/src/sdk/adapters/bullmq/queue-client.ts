@@ -29,7 +29,7 @@ export class QueueClient {
   ) {
     this.connection = connection
     this.name = name
-this.running = new RunningJobs(connection.store.host, name)
+    this.running = new RunningJobs(connection.store.host, name)
     this.#outlastsOutages = outlastsOutages
   }
 

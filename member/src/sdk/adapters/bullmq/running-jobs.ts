@@ -64,8 +64,8 @@ export class RunningJobs {
 
   /** The worker has closed. A program that forces this has chosen to give up its jobs. */
   close(isForced: boolean): void {
-const { handle } = this.#host
-handle.onSettled(() => handle.closeWaits?.delete(this.#finish))
+    const { handle } = this.#host
+    handle.onSettled(() => handle.closeWaits?.delete(this.#finish))
     if (isForced) this.#ids.clear()
     this.#giveUp()
     this.#wakeIfIdle()

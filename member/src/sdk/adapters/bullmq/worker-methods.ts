@@ -17,7 +17,7 @@ interface Ending {
 
 export function workerMethods(client: QueueClient, options: Partial<WorkerOptions>) {
   const fetcher = new Fetcher(client, options)
-const { running } = client
+  const { running } = client
   const finish = async (
     { id = '', opts }: Pick<MinimalJob, 'id' | 'opts'>,
     { keep, fetchNext, ...rest }: Ending,
@@ -32,8 +32,8 @@ const { running } = client
       next: fetcher.nextOf(rest.token, fetchNext),
       ...rest,
     })
-const done = await fetcher.starting(rest.token, running.ending(id, command))
-fetcher.noteFetched(done)
+    const done = await fetcher.starting(rest.token, running.ending(id, command))
+    fetcher.noteFetched(done)
     const hasNews = (done.job ?? done.limitedMs ?? done.dueMs) !== undefined
     return { finishedOn: done.finishedOn, result: hasNews ? nextJobOf(done) : [] }
   }
@@ -71,14 +71,18 @@ fetcher.noteFetched(done)
         ...attempt,
       })
       const fetched = await fetcher.starting(token, running.ending(id, command))
-fetcher.noteFetched(fetched)
+      fetcher.noteFetched(fetched)
       return fetched.job === undefined ? [] : nextJobOf(fetched)
     },
     moveToWaitingChildren: (id, token, opts) =>
       running.ending(id, client.run('awaitChildren', { id, token, child: opts?.child })),
-    moveJobFromActiveToWait: (id, token = '0') => running.ending(id, client.run('returnJob', { id, token })),
+    moveJobFromActiveToWait: (id, token = '0') =>
+      running.ending(id, client.run('returnJob', { id, token })),
     retryJob: (id, lifo, token = '0', opts = {}) =>
-      running.ending(id, client.run('retryJob', { id, token, lifo, texts: failureOf(opts.fieldsToUpdate) })),
+      running.ending(
+        id,
+        client.run('retryJob', { id, token, lifo, texts: failureOf(opts.fieldsToUpdate) }),
+      ),
   } satisfies Partial<IQueueBackend>
 }
 

@@ -111,8 +111,10 @@ export class Link {
   /** Throws if the body cannot be encoded. Any later failure is reported. */
   send(namespace: string, body: unknown, to?: string): void {
     const bytes = this.encode({ kind: 'message', namespace, to }, body)
-// A message to one server is a response, which no request of this program has caused.
-this.post(bytes, to === undefined ? {} : inBackground({})).catch((error: unknown) => this.report(error))
+    // A message to one server is a response, which no request of this program has caused.
+    this.post(bytes, to === undefined ? {} : inBackground({})).catch((error: unknown) =>
+      this.report(error),
+    )
   }
 
   /** Adds the answers of all other servers to `items`, which keeps them even after a failure. */
@@ -127,7 +129,10 @@ this.post(bytes, to === undefined ? {} : inBackground({})).catch((error: unknown
     const partCount = Math.max(1, Math.ceil(items.length / PART_ITEMS))
     const isUndefined = items.length === 1 && items[0] === undefined
     const post = async (part: Pick<Answer, 'items' | 'failure'>): Promise<void> =>
-      this.post(this.encode({ kind: 'answer', to }, { requestId, partCount, isUndefined, ...part }), inBackground({}))
+      this.post(
+        this.encode({ kind: 'answer', to }, { requestId, partCount, isUndefined, ...part }),
+        inBackground({}),
+      )
     try {
       const starts = Array.from({ length: partCount }, (_, part) => part * PART_ITEMS)
       await Promise.all(starts.map((at) => post({ items: items.slice(at, at + PART_ITEMS) })))

@@ -66,8 +66,8 @@ export class Host {
     this.handle = handle
     this.layout = layoutOf(name)
     this.timeoutMs = timeoutMs
-// The store's calls serve many requests at once, so they belong to the trace of none.
-this.call = inBackground({ timeoutMs })
+    // The store's calls serve many requests at once, so they belong to the trace of none.
+    this.call = inBackground({ timeoutMs })
     this.clock = runtime.clock
     this.prng = runtime.prng
     this.newId = runtime.newId
