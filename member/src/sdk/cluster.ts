@@ -75,7 +75,7 @@ export class Cluster {
   /** @internal */
   readonly registration: Registration
   /** @internal */
-  protected readonly exitRelease = new ExitRelease(() => this.#leasesToRelease())
+  protected readonly exitRelease: ExitRelease
   /** @internal `close` calls these first. Each bounds its own wait, if it has one, and never rejects. */
   readonly closeWaits = new Set<() => Promise<void> | undefined>()
   readonly #partitionSets: PartitionSets
@@ -93,8 +93,13 @@ export class Cluster {
   ) {
     this.#rpc = rpc
     this.#access = access
-    this.locks = new LockManager(rpc, holder, () => this.exitRelease.start())
+    this.exitRelease = new ExitRelease(rpc, {
+      all: () => this.#leases(),
+      toRelease: () => this.#leasesToRelease(),
+    })
+    this.locks = new LockManager(rpc, holder, this.exitRelease)
     this.registration = new Registration(rpc, { name: holder, kind })
+    this.registration.onLease = () => this.exitRelease.leaseAdded()
     this.#partitionSets = new PartitionSets(rpc, this.registration)
     this.kv = new Keys(rpc)
     this.#publisher = new Publisher(rpc, new Keys(rpc, undefined, runStep))
@@ -459,8 +464,13 @@ export class Cluster {
 
   /** A registration without partitions makes nobody wait, so it alone does not delay an exit. */
   #leasesToRelease(): readonly Lease[] {
-    const { lease, users } = this.registration
+    const { users } = this.registration
     if (this.#rpc.isClosed || (!this.locks.hasLeases && users.size === 0)) return []
+    return this.#leases()
+  }
+
+  #leases(): readonly Lease[] {
+    const { lease } = this.registration
     return [...this.locks.leases, ...(lease === undefined ? [] : [lease])]
   }
 

@@ -15,6 +15,7 @@ import {
 } from './discovery/options.ts'
 import { locatingChannel } from './discovery/routed-channel.ts'
 import { revokeOverNetwork } from './embed/process/exit-release.ts'
+import { areOnThisMachine } from './embed/process/lease-notes.ts'
 import { INSTANCE, type InstanceOptions, readInstanceOption } from './instances/instance-options.ts'
 import { accountOf, LOGIN_VALIDATORS, type LoginOptions } from './login-options.ts'
 import { checkOptions, type Validators } from './options.ts'
@@ -55,6 +56,10 @@ export class ConnectedCluster extends Cluster {
     const { currentEndpoints } = access
     this.exitRelease.revoke =
       currentEndpoints && ((leases) => revokeOverNetwork(leases, currentEndpoints(), access))
+    this.exitRelease.localCluster = () => {
+      const endpoints = currentEndpoints?.() ?? []
+      return areOnThisMachine(endpoints) ? endpoints.toSorted().join() : undefined
+    }
   }
 
   /**

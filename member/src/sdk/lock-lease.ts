@@ -55,6 +55,11 @@ export class Lease {
     this.granted = this.#grant(ttlSeconds)
   }
 
+  /** This is undefined until the grant, because the requested ID may be another program's. */
+  get id(): bigint | undefined {
+    return this.#id
+  }
+
   /** True if the cluster has granted the lease, and has not left a renewal unanswered for long. */
   get isAnswered(): boolean {
     return this.#id !== undefined && this.#ageMs < (2 * this.#ttlMs) / RENEWALS

@@ -5,6 +5,7 @@
 import { hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type RpcClient, closedError } from '../client/rpc-client.ts'
 import { isRetryable } from '../client/failures.ts'
+import type { ExitRelease } from './embed/process/exit-release.ts'
 import { valueBytes } from './entry.ts'
 import { type Held, HeldLock } from './held-lock.ts'
 import { Lease } from './lock-lease.ts'
@@ -113,16 +114,16 @@ interface Acquired {
 export class LockManager {
   readonly #rpc: RpcClient
   readonly #holder: string
-  readonly #onLease: () => void
+  readonly #exitRelease: ExitRelease
   readonly #leases = new Set<Lease>()
   readonly #closing = new AbortController()
   readonly closed: AbortSignal = this.#closing.signal
   #isSuspended = false
 
-  constructor(rpc: RpcClient, holder: string, onLease: () => void) {
+  constructor(rpc: RpcClient, holder: string, exitRelease: ExitRelease) {
     this.#rpc = rpc
     this.#holder = holder
-    this.#onLease = onLease
+    this.#exitRelease = exitRelease
   }
 
   get leases(): ReadonlySet<Lease> {
@@ -235,15 +236,18 @@ export class LockManager {
     const queue = new LockQueue(this.#rpc, claim, signal)
     let lease: Lease | undefined
     try {
+      this.#exitRelease.start()
+      const { recovery } = this.#exitRelease
+      if (recovery !== undefined) await unlessAborted(recovery, signal)
       // A try that can only fail stays out of the queue, where it would make other tries fail.
       if (claim.isTry === true && (await queue.isFull())) throw new LockTaken()
       signal.throwIfAborted()
       if (this.#isSuspended) throw lossError(claim.subject, { reason: 'released' })
       lease = new Lease(this.#rpc, options.ttlSeconds ?? TTL_SECONDS)
       this.#leases.add(lease)
-      this.#onLease()
       lease.onLost = (loss) => attempt.abort(lossError(claim.subject, loss))
       const id = await unlessAborted(lease.granted, signal)
+      this.#exitRelease.leaseAdded()
       const ticket = await queue.enter(id, valueBytes(options.holder ?? this.#holder))
       const queued = { lease, identity: { clusterId: ticket.clusterId, path: claim.path } }
       const revision = await queue.reachFront(ticket, () => {

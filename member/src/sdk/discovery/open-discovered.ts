@@ -110,6 +110,8 @@ class Instance extends OpenedClient {
     let isOpen = false
     this.served = Promise.race([channel.served, refused.promise])
     this.#log = guarded(logger)
+    this.exitRelease.localCluster = () =>
+      channel.access.currentEndpoints?.().length === 1 ? data.config.dataDir : undefined
     this.#thread = new InstanceThread(
       { ...data, program: this.name },
       {

@@ -34,6 +34,7 @@ import { MissingMachines } from './missing-machines.ts'
 import { PortChannel } from './port-channel.ts'
 import type { FromMember, MemberState, MemberThread, ToMember } from './port-messages.ts'
 import { revokeOverNetwork } from './process/exit-release.ts'
+import { areOnThisMachine } from './process/lease-notes.ts'
 import type { Revocation } from './process/revocation.ts'
 import { type SavedSnapshot, saveSnapshot, type SnapshotOptions } from './save-snapshot.ts'
 import { deserializeError } from './serialized-error.ts'
@@ -122,6 +123,11 @@ export class EmbeddedMember extends Cluster {
     for (const promise of [this.started, this.closed]) promise.catch(() => undefined)
     if (dependencies === SYSTEM_DEPENDENCIES)
       this.exitRelease.revoke = (leases) => this.#revokeAtExit(worker, leases)
+    this.exitRelease.localCluster = () => {
+      const { members, clusterId, memberId } = this.state.status
+      const urls = members.flatMap(({ peerUrls }) => peerUrls)
+      return members.length === 1 || areOnThisMachine(urls) ? `${clusterId}/${memberId}` : undefined
+    }
     followThread(worker, {
       message: (message) => this.#receive(message),
       failed: (error) => this.#fail(error),

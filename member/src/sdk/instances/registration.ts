@@ -45,6 +45,7 @@ export class Registration {
   #defaults: Pick<InstanceRecord, 'name' | 'kind'>
   readonly #changed: Wakeup
   readonly users = new Set<LeaseUser>()
+  onLease: () => void = () => undefined
   #record: InstanceRecord | undefined
   #ttlSeconds = TTL_SECONDS
   /** It increases with each change of the record. */
@@ -248,6 +249,7 @@ export class Registration {
     try {
       const leaseId = await unlessAborted(lease.granted, signal)
       this.#lease = lease
+      this.onLease()
       // A new leader extends all leases, so a lost one would keep its partitions for another TTL.
       void previous?.revoke()
       await lease.refresh(signal)

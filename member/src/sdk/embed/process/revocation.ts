@@ -21,16 +21,21 @@ export async function revokeAll(
   clients: readonly RpcClient[],
 ): Promise<void> {
   const results = await Promise.allSettled(
-    leases.map((id) => Promise.any(clients.map((rpc) => revoke(rpc, id)))),
+    leases.map((id) => Promise.any(clients.map((rpc) => revokeLease(rpc, id)))),
   )
   const isReleased = results.every(({ status }) => status === 'fulfilled')
   for (const rpc of clients) rpc.close()
   Atomics.store(outcome, 0, isReleased ? RELEASED : FAILED)
 }
 
-async function revoke(rpc: RpcClient, ID: bigint): Promise<void> {
+/** Succeeds for a lease that is gone already. */
+export async function revokeLease(
+  rpc: RpcClient,
+  ID: bigint,
+  timeoutMs = RELEASE_MS,
+): Promise<void> {
   try {
-    await rpc.call(LEASE_REVOKE, { ID }, { timeoutMs: RELEASE_MS })
+    await rpc.call(LEASE_REVOKE, { ID }, { timeoutMs })
   } catch (error) {
     if (!hasCode(error, 'NOT_FOUND')) throw error
   }
