@@ -1,5 +1,6 @@
 // Builds the compares of conditional writes, and fences the writes of a lock holder.
 
+import { prefixEnd } from '../../../lib/bytes.ts'
 import { RaftbaseError } from '../../../lib/errors.ts'
 import { FENCE_LOST } from '../client/failures.ts'
 import {
@@ -41,6 +42,14 @@ export function exists(key: Uint8Array): Compare {
     target: CompareTarget.VERSION,
     targetUnion,
   })
+}
+
+/** Requires that the key exists, and that its value is `prefix` followed by anything more. */
+export function valueStartsWith(key: Uint8Array, prefix: string): Compare[] {
+  const bound = (result: Compare['result'], value: Uint8Array): Compare =>
+    newCompare({ key, result, target: CompareTarget.VALUE, targetUnion: { type: 'value', value } })
+  const bytes = Buffer.from(prefix)
+  return [bound(CompareResult.GREATER, bytes), bound(CompareResult.LESS, prefixEnd(bytes))]
 }
 
 export function heldBy({ key, token }: LockOwnership): Compare {

@@ -12,7 +12,7 @@ import {
   type RequestOp,
 } from '../wire/kv.gen.ts'
 import { type Entry, type Key, keyBytes, type Missing, type Value, valueBytes } from './entry.ts'
-import { unchanged } from './compares.ts'
+import { unchanged, valueStartsWith } from './compares.ts'
 import type { Lifetime, Lifetimes } from './expiring-keys.ts'
 import { TTL } from './expiry.ts'
 import { absentBeside, checkArgument, checkOptions, FLAG, type Validator } from './options.ts'
@@ -33,7 +33,7 @@ export type Read = (
 export class Transaction {
   readonly #read: Read
   readonly #options: CallOptions
-  readonly #compares = new Map<string, Compare>()
+  readonly #compares = new Map<string, Compare | readonly Compare[]>()
   readonly #writes = new Map<string, RequestOp>()
   readonly #lifetimes = new Map<PutRequest, Lifetime>()
   #revision: Promise<number> | undefined
@@ -103,6 +103,12 @@ export class Transaction {
     this.#writes.set(nameOf(value.key), { request: { type: 'requestDeleteRange', value } })
   }
 
+  /** @internal Lets a key that was read change, as long as its value keeps this prefix. */
+  requireOnlyPrefix(key: Key, prefix: string): void {
+    const bytes = keyBytes(key)
+    this.#compares.set(nameOf(bytes), valueStartsWith(bytes, prefix))
+  }
+
   /** An operation after the transaction's function has returned could not be committed. */
   #mustBeOpen(): void {
     if (!this.#hasEnded) return
@@ -136,7 +142,7 @@ export class Transaction {
   } {
     this.#hasEnded = true
     return {
-      compares: [...this.#compares.values()],
+      compares: [...this.#compares.values()].flat(),
       writes: [...this.#writes.values()],
       lifetimes: this.#lifetimes,
     }

@@ -397,6 +397,32 @@ describe('while another instance keeps winning the race', () => {
   })
 })
 
+function ofGeneration(generation: string, note = '') {
+  return { note, __fastifySessionMetadata: { generation } }
+}
+
+test.each([
+  ['a save', ofGeneration('m', 'changed'), 'saved', ofGeneration('new')],
+  ['a regenerate to a lower ID', ofGeneration('l'), 'ENOENT', ofGeneration('l')],
+  ['a regenerate to a longer ID', ofGeneration('mm'), 'ENOENT', ofGeneration('mm')],
+  ['a logout', null, 'ENOENT', null],
+])('a regenerate that races with %s needs one attempt', async (_name, rival, outcome, stored) => {
+  const { program, store } = storeAt()
+  const other = new SessionStore(new Program(program.member).cluster)
+  await store.set('a', ofGeneration('m'))
+  let attemptCount = 0
+  program.intercept = async (method, send) => {
+    if (method === 'Txn' && ++attemptCount === 1)
+      await (rival === null ? other.destroy('a') : other.set('a', rival))
+    return send()
+  }
+  const regenerate = outcomeOf(
+    promisify(store.compareAndSet.bind(store))('a', 'm', ofGeneration('new')),
+  )
+  expect(await store.get('a')).toEqual(stored)
+  expect([regenerate.error ?? 'saved', attemptCount]).toEqual([outcome, 1])
+})
+
 /** Makes random calls on one session, and returns their results and its final state. */
 async function play(seed: number, { isAwaited }: { isAwaited: boolean }) {
   const { program, kv } = storeAt(4)

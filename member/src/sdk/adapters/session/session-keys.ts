@@ -13,6 +13,7 @@ import { isCloseEnough, type Lifetime } from './lifetime.ts'
 import {
   differOnlyInExpiry,
   generationOf,
+  generationPrefixOf,
   parseSession,
   remainingMsOf,
   type StoredSession,
@@ -107,6 +108,10 @@ export class SessionKeys {
         const stored = parseSession(value)
         // An earlier attempt may have written this very value.
         if (value !== text && !accepts(stored)) return 'refused'
+        // Saves must not keep a regenerate waiting. A delayed attempt finds the new generation.
+        const isRegenerate = generationOf(stored, id) !== generationOf(session, id)
+        const prefix = isRegenerate ? generationPrefixOf(value, stored) : undefined
+        if (prefix !== undefined) transaction.requireOnlyPrefix(key, prefix)
         if (ttlSeconds === 0) transaction.delete(key)
         else if (differOnlyInExpiry(stored, session)) return 'unchanged'
         else if (!isOverwritten(value)) transaction.put(key, text, { ttlSeconds })

@@ -23,7 +23,10 @@ const SESSION: Validator = {
 export function sessionText(session: object): string {
   checkArgument('SessionStore', 'session', session, SESSION)
   try {
-    return JSON.stringify(session)
+    const text = JSON.stringify(session)
+    if (!(FASTIFY_METADATA in session)) return text
+    // The generation comes first, so that the cluster can compare it without parsing the value.
+    return JSON.stringify({ [FASTIFY_METADATA]: undefined, ...(JSON.parse(text) as object) })
   } catch (cause) {
     const message = 'the session cannot be stored as JSON: remove its BigInts and its cycles'
     throw new RaftbaseError('INVALID_ARGUMENT', message, { details: { field: 'session' }, cause })
@@ -73,9 +76,17 @@ export function differOnlyInExpiry(one: StoredSession, other: StoredSession): bo
 }
 
 function withoutExpiry(session: StoredSession): string {
-  if (maxAgeMsOf(session) === undefined) return JSON.stringify(session)
+  // Earlier releases stored the generation in another place, which is no change.
+  const ordered = { [FASTIFY_METADATA]: undefined, ...session }
+  if (maxAgeMsOf(session) === undefined) return JSON.stringify(ordered)
   const cookie = { ...session.cookie, expires: undefined, originalExpires: undefined }
-  return JSON.stringify({ ...session, cookie })
+  return JSON.stringify({ ...ordered, cookie })
+}
+
+/** Returns the start of a stored value that names its generation, if it has one. */
+export function generationPrefixOf(value: string, stored: StoredSession): string | undefined {
+  const prefix = `{"${FASTIFY_METADATA}":${JSON.stringify(stored[FASTIFY_METADATA])}`
+  return value.startsWith(prefix) ? prefix : undefined
 }
 
 export function generationOf(session: StoredSession, id: string): unknown {
