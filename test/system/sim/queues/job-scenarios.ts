@@ -119,6 +119,24 @@ export const JOB_SCENARIOS = {
     limiter: { max: 1, duration: 200 },
   }),
 
+  'after a burst, workers fetch single jobs by themselves again': scripted(async (world) => {
+    const { add, addMany } = producer(world)
+    const workers = upTo(3).map(() => worker(world))
+    await world.sleep(500)
+    await addMany(30)
+    await world.until(() => workers.reduce((sum, { count }) => sum + count, 0) === 30)
+    const requests: string[] = []
+    for (let i = 0; i < 6; i++) {
+      await world.sleep(2000)
+      const { revision } = await world.kv.put('other/mark', i)
+      await add()
+      await world.sleep(200)
+      for await (const entry of world.kv.list({ prefix: LAYOUT.inboxes }))
+        if (entry.revision > revision) requests.push(entry.key)
+    }
+    checkEqual('no command takes a detour', requests, [])
+  }),
+
   'a dead worker delays only one job': scripted(async (world) => {
     const { add } = producer(world)
     await add({ delay: 1e9 })

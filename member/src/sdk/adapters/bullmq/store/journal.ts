@@ -27,6 +27,8 @@ export class Journal {
   /** The monotonic times of the last entry, and of the last step of an unfinished checkpoint. */
   appendedMs = -Infinity
   checkpointingMs = -Infinity
+  /** The time between the last two entries. */
+  lastGapMs = Infinity
   readonly #host: Host
   readonly #onRequest: (key: string, json: string | undefined) => void
   readonly #waiters = new Set<() => void>()
@@ -131,7 +133,9 @@ export class Journal {
     const { previousId } = encoded.entry
     invariant(previousId === this.head.id, 'an entry does not follow the head', { key, previousId })
     this.view.apply(encoded, key, revision)
-    this.appendedMs = this.#host.clock.monotonicMs()
+    const nowMs = this.#host.clock.monotonicMs()
+    this.lastGapMs = nowMs - this.appendedMs
+    this.appendedMs = nowMs
     this.#advance({ ...headOf(encoded.entry), revision })
   }
 

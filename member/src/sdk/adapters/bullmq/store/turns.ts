@@ -24,6 +24,11 @@ export class Turns {
     this.#writer = writer
   }
 
+  /** True if the calls that are waiting have lost a race. */
+  get hasLost(): boolean {
+    return this.#lossCount > 0
+  }
+
   get hasClaimed(): boolean {
     return this.#lossCount >= LOSSES_MAX
   }

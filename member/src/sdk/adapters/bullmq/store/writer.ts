@@ -281,6 +281,8 @@ export class Writer {
     const { clock } = host
     const isBusy = clock.monotonicMs() - journal.appendedMs < this.handoverMs
     if (this.#isLastWriter || !isBusy || this.calls.size === 0) return false
+    // A worker always acts just after the entry that adds its job, which alone is no contention.
+    if (journal.lastGapMs >= this.handoverMs && !this.#turns.hasLost) return false
     const calls = this.calls.oldest(this.#commandsMax)
     const commands = numbered(calls)
     const json = JSON.stringify({
