@@ -271,6 +271,8 @@ describe('rate-limiter-flexible', () => {
     expect(await limiter.consume('a')).toMatchObject({ isFirstInDuration: false })
     await limiter.set('a', 1, 9)
     expect(await outcome(limiter.get('a'))).toBe('1 2 9000')
+    await limiter.block('a', 1e10)
+    expect(await outcome(limiter.consume('a'))).toBe('refused 5 0 4500000000000')
     await limiter.block('a', 0)
     expect(await outcome(limiter.consume('a'))).toBe('refused 5 0 -1')
     expect([await limiter.delete('a'), await limiter.delete('a')]).toEqual([true, false])

@@ -42,6 +42,8 @@ interface Library {
 const CALL = 'flexibleRateLimiter'
 /** This stands for the duration 0. A key without a TTL would get one from the next increment. */
 const FOREVER_MS = 1000 * TTL_SECONDS_MAX
+/** A longer duration is cut to this, so that it is not mistaken for one without an end. */
+const FINITE_MS_MAX = FOREVER_MS / 2
 const CHECKED_BY_LIBRARY: Validator = {
   accepted: 'what rate-limiter-flexible says',
   isValid: () => true,
@@ -102,7 +104,8 @@ export function flexibleRateLimiter(
       checkArgument(CALL, 'points', amount, POINTS)
       checkArgument(CALL, 'duration', windowMs, SECONDS)
       const write = isReplaced ? 'set' : 'add'
-      return counters[write](counterKey(prefix, key), amount as number, windowMs || FOREVER_MS)
+      const storedMs = Math.min(windowMs, FINITE_MS_MAX) || FOREVER_MS
+      return counters[write](counterKey(prefix, key), amount as number, storedMs)
     }
 
     async _get(key: string): Promise<Count | null> {
@@ -114,7 +117,8 @@ export function flexibleRateLimiter(
     }
 
     _getRateLimiterRes(_key: string, change: unknown, { value, remainingMs }: Count) {
-      const msBeforeNext = remainingMs > FOREVER_MS / 2 ? -1 : remainingMs
+      // A lease, or a follower's clock, may report a little more time than was stored.
+      const msBeforeNext = remainingMs > (FINITE_MS_MAX + FOREVER_MS) / 2 ? -1 : remainingMs
       const isFirst = value === Number(change)
       return new Result(Math.max(this.points - value, 0), msBeforeNext, value, isFirst)
     }
