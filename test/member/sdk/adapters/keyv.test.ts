@@ -160,6 +160,20 @@ test("cache-manager's wrap computes once, and every time during an outage", asyn
   expect(program.logged).toEqual(['the cluster is unavailable, so the cache misses'])
 })
 
+test("cache-manager's del rejects during an outage only if Keyv passes the error on", async () => {
+  const program = new FailingProgram()
+  const keyvs = [
+    new Keyv5({ store: storeOf(program), throwOnErrors: true }),
+    new Keyv5({ store: storeOf(program) }),
+    new Keyv6({ store: storeOf(program) }),
+    new Keyv6({ store: storeOf(program) }).on('error', () => undefined),
+  ]
+  program.isDown = true
+  const deletes = keyvs.map((keyv) => createCache({ stores: [keyv as Keyv5] }).del('a'))
+  const results = await Promise.all(deletes.map((call) => call.catch(() => 'rejected')))
+  expect(results).toEqual(['rejected', true, 'rejected', true])
+})
+
 test('mistakes are named: a shared store, a foreign key, no serialization, an unknown option', async () => {
   const warnings = collectWarnings()
   const program = new FailingProgram()
