@@ -90,13 +90,14 @@ export class Entry {
 
   /**
    * Parses the value as JSON. Throws SyntaxError if it is not valid JSON. A missing key has no such
-   * method, so check `value` first.
+   * method, so check `value` first. The result is not validated against `T`.
    * @example
    * const entry = await cluster.kv.get('users/ada')
-   * const user = entry.value === undefined ? undefined : entry.json()
+   * const user = entry.value === undefined ? undefined : entry.json<{ plan: string }>()
    */
-  json(): unknown {
-    return JSON.parse(this.value)
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- only the caller knows the type
+  json<T = unknown>(): T {
+    return JSON.parse(this.value) as T
   }
 
   /** @internal */

@@ -140,7 +140,7 @@ test('readers cannot change a mirror, binary keys stay apart, and a loop sees on
   for (const key of keys) await kv.put(key, key)
   await kv.put('f/a', [1])
   for (const entry of mirror) for (const bytes of [entry.bytes, entry.keyBytes]) bytes.fill(0)
-  const list = () => (mirror.get('f/a') as Entry).json() as number[]
+  const list = () => (mirror.get('f/a') as Entry).json<number[]>()
   list().push(2)
   expect(list()).toEqual([1])
   expect(keys.map((key) => mirror.get(key).bytes)).toEqual(keys)

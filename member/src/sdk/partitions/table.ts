@@ -164,7 +164,7 @@ export class Table implements PrefixCopy {
 function parseEnrolment(entry: Entry): Enrolment | undefined {
   let value: Partial<Enrolment> | null
   try {
-    value = entry.json() as Partial<Enrolment> | null
+    value = entry.json<Partial<Enrolment> | null>()
   } catch {
     return undefined
   }

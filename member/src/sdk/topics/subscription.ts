@@ -50,12 +50,14 @@ export class Message {
   }
 
   /**
-   * Parses the message as JSON. Throws SyntaxError if it is not valid JSON.
+   * Parses the message as JSON. Throws SyntaxError if it is not valid JSON. The result is not
+   * validated against `T`.
    * @example
    * for await (const message of cluster.subscribe('chat/lobby')) console.log(message.json())
    */
-  json(): unknown {
-    return JSON.parse(this.value)
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- only the caller knows the type
+  json<T = unknown>(): T {
+    return JSON.parse(this.value) as T
   }
 
   /** @internal */

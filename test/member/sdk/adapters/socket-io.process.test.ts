@@ -16,7 +16,7 @@ async function startSubscriber(ports: readonly number[]) {
   const cluster = connect({ endpoints: ports.map((port) => `http://127.0.0.1:${port}`) })
   const subscription = cluster.subscribe('numbers')
   const seen: unknown[][] = []
-  const reading = Array.fromAsync(subscription, (message) => seen.push(message.json() as unknown[]))
+  const reading = Array.fromAsync(subscription, (message) => seen.push(message.json<unknown[]>()))
   onTestFinished(async () => {
     await subscription.return()
     await Promise.all([reading, cluster.close()])
