@@ -5,8 +5,13 @@
 // The cluster does not pause with the program. Anything that it can expire, such as a lease, must
 // therefore be measured in real time.
 
+import nodeTimers from 'node:timers'
 import type { Clock, TimerHandle, Timers } from '../../../lib/clock.ts'
 import { isFakeTimer } from './end-of-turn.ts'
+
+// If a test's mock swallowed a tick, running time would stand still for good.
+const { setTimeout: setRealTimeout } = nodeTimers
+const hasRealTimers = !isFakeTimer(setRealTimeout)
 
 const TICK_MS = 50
 /** The part of a gap between two ticks that exceeds this is a pause. */
@@ -90,12 +95,9 @@ export class PauseMeter {
 /** All clients of a thread share its event loop, and so they share this meter. */
 export const SYSTEM_PAUSES = new PauseMeter({
   monotonicMs: performance.now.bind(performance),
-  after(delayMs, callback) {
-    // Under jsdom, a timer is a number.
-    setTimeout(callback, delayMs).unref?.()
-  },
-  // A fake tick might never come, and running time would then stand still for good.
-  isOff: () => isFakeTimer(setTimeout),
+  after: (delayMs, callback) => void setRealTimeout(callback, delayMs).unref(),
+  // A real pause must not delay a fake timer.
+  isOff: () => !hasRealTimers || isFakeTimer(setTimeout),
 })
 
 /** Returns times whose `monotonicMs` and `after` leave out the program's pauses. */
