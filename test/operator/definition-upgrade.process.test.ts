@@ -103,7 +103,16 @@ const WARNING = {
   failingPod: 'demo-0',
   lowSpace: [{ member: 'demo-0', resource: 'Quota' }],
 } as const
-const EVERY_FIELD = sampleOf(schemaOf(TODAY, 'status') as Json) as Json
+
+/** A status with every field and every kind of notice that a definition knows. */
+function fullStatusOf(definition: Json): Json {
+  const schema = schemaOf(definition, 'status')
+  const reasons = schema.properties!['notices']?.items?.properties?.['reason']?.enum
+  const notices = reasons?.map((reason) => ({ reason, member: 'demo-0', message: 'Sample' }))
+  return { ...(sampleOf(schema as Json) as Json), ...(notices && { notices }) }
+}
+
+const EVERY_FIELD = fullStatusOf(TODAY)
 
 /** Creates a copy of `object`, writes a status as the operator does, and returns the stored one. */
 async function writeWarning(object: Json, name: string, status: Json = WARNING): Promise<unknown> {
@@ -119,13 +128,13 @@ async function openApi(): Promise<Json> {
 describe.each(EARLIER)('from the definition %s', (earlier) => {
   const objects = objectsOf(earlier)
   const names = objects.map((object) => (object['metadata'] as { name: string }).name)
-  const status = sampleOf(schemaOf(read(`${earlier}.yaml`), 'status') as Json) as Json
+  const status = fullStatusOf(read(`${earlier}.yaml`))
   const mark = `[after ${earlier}]`
   let before: readonly Json[] = []
   let specs: readonly Json[] = []
   let warnedEarlier: unknown
-  // The operator may be upgraded before the definition of the last release is.
-  const isLast = earlier === EARLIER.at(-1)
+  // The operator may be upgraded before the definition of a recent release is.
+  const isRecent = EARLIER.slice(-2).includes(earlier)
 
   /** Validates in a dry run, so that no invalid field is tolerated because it is already stored. */
   const isTaken = async (spec: Json): Promise<ApiResponse> =>
@@ -162,7 +171,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     }
     before = await Promise.all(names.map(get))
     specs = await randomSpecs()
-    warnedEarlier = await writeWarning(objects[0]!, 'earlier', isLast ? EVERY_FIELD : WARNING)
+    warnedEarlier = await writeWarning(objects[0]!, 'earlier', isRecent ? EVERY_FIELD : WARNING)
     const { resourceVersion } = (await server.request('GET', `${DEFINITIONS}/${NAME}`)).body[
       'metadata'
     ] as { resourceVersion: string }
@@ -231,7 +240,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
     })
 
     test('the operator stores the details of a warning only once the definition has them', async () => {
-      expect(warnedEarlier).toEqual(isLast ? status : { phase: 'Degraded' })
+      expect(warnedEarlier).toEqual(isRecent ? status : { phase: 'Degraded' })
       expect(await writeWarning(objects[0]!, 'current')).toEqual(WARNING)
     })
 

@@ -10,9 +10,9 @@ import { isKubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 
 /**
- * The API server rejects a whole status if the CRD lacks one of its fields. The write is then
- * repeated without the fields that the operator can do without, the newest first, so that they never
- * block a reconcile.
+ * The API server rejects a whole status if the CRD lacks one of its fields or enum values. The write
+ * is then repeated without those that the operator can do without, the newest first, so that they
+ * never block a reconcile.
  */
 export async function writeStatus(
   { apiVersion, kind, metadata: { name, namespace, uid, resourceVersion } }: RaftCluster,
@@ -27,14 +27,28 @@ export async function writeStatus(
   const options = { fieldManager: STATUS_FIELD_MANAGER, force: true, signal }
   const older = withoutNewestFields(status)
   const { failingPod: _failingPod, lowSpace: _lowSpace, ...oldest } = older
-  for (const attempt of [status, older]) {
+  for (const attempt of new Set([status, withoutSlowMembers(status), older])) {
     try {
       return await api.applyStatus(RAFT_CLUSTERS, { ...head, status: attempt }, options)
     } catch (error) {
-      if (!isKubeError(error) || error.refusal !== 'unknownField') throw error
+      if (!isUnknownToCrd(error)) throw error
     }
   }
   return await api.applyStatus(RAFT_CLUSTERS, { ...head, status: oldest }, options)
+}
+
+function isUnknownToCrd(error: unknown): boolean {
+  if (!isKubeError(error)) return false
+  const hasUnknownValue = error.causes.some(({ reason }) => reason === 'FieldValueNotSupported')
+  return hasUnknownValue || error.refusal === 'unknownField'
+}
+
+/** Leaves out what the CRD of 0.6.0 lacks. Returns the same object if there is nothing of that. */
+function withoutSlowMembers(status: RaftClusterStatus): RaftClusterStatus {
+  const { notices = [], ...rest } = status
+  const known = notices.filter(({ reason }) => reason !== 'MemberSlow')
+  if (known.length === notices.length) return status
+  return known.length === 0 ? rest : { ...rest, notices: known }
 }
 
 /** Leaves out what the CRD of 0.5.0 lacks. A restore then gets the flags that it had in 0.5.0. */
