@@ -23,6 +23,7 @@ const PROBED_FOLDER = '0000000000000000-0/'
 const PROBE_MS = 10_000
 /** A name that may mean a bucket counts as a directory if its lookup hangs for this long. */
 const LOOKUP_MS = 3000
+const HELPER_START_MS = 20_000
 
 interface Opening {
   readonly choice: ArchiveChoice
@@ -77,7 +78,10 @@ async function openDirectory(path: string, opening: Opening): Promise<ArchiveSto
   const examined = store.examine().catch((error: unknown) => warnOfFailure(error, opening))
   if (mustExist) {
     const answered = new AbortController()
-    const facts = await Promise.race([examined, pause(systemTimers, LOOKUP_MS, answered.signal)])
+    const after = (delayMs: number) => pause(systemTimers, delayMs, answered.signal)
+    // A helper that starts slowly says nothing about the mount. `examined` reports its failure.
+    await Promise.race([Promise.allSettled([store.ready()]), after(HELPER_START_MS)])
+    const facts = await Promise.race([examined, after(LOOKUP_MS)])
     answered.abort()
     if (facts?.exists === false) throw invalid(field, ambiguous)
   }

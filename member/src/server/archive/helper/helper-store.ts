@@ -43,6 +43,11 @@ export class HelperStore implements ArchiveStore {
     options.signal.addEventListener('abort', () => this.#stop(options.signal.reason))
   }
 
+  /** Resolves once calls can be made. It does not touch the directory. */
+  ready(): Promise<void> {
+    return this.#use(() => Promise.resolve())
+  }
+
   examine(): Promise<DirectoryFacts> {
     return this.#use((link) => link.call('examine'))
   }

@@ -9,7 +9,10 @@ function end(): void {
 }
 
 // systemd, PM2 and nodemon signal all of a program's processes, and the archive is completed after that.
-for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2']) process.on(signal, () => undefined)
+// Without a listener, a SIGUSR1 that the program handles would open a debugger here.
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2']) {
+  process.on(signal, () => undefined)
+}
 
 const send = (message: LinkMessage): void => void process.send!(message)
 process.on('disconnect', end).on('error', end)

@@ -3,10 +3,12 @@
 import { type ChildProcess, execFileSync } from 'node:child_process'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
-import { readFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test } from 'vitest'
+import { createLogger } from '../../../../../lib/telemetry/logger.ts'
+import { openArchive } from '../../../../../member/src/server/archive/embedded/open-archive.ts'
 import {
   HELPER_IDLE_MS,
   HelperStore,
@@ -56,7 +58,8 @@ test("calls that hang take none of the program's threads, and end with the close
 test('a helper outlasts the signals for its program but not its channel, and is replaced', async () => {
   const { store, helpers, warnings } = open()
   const reads = await hang(store)
-  for (const signal of ['SIGTERM', 'SIGINT', 'SIGUSR2'] as const) helpers[0]!.kill(signal)
+  for (const signal of ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGUSR2'] as const)
+    helpers[0]!.kill(signal)
   expect(await store.list('')).toHaveLength(1)
   helpers[0]!.disconnect()
   expect(await Promise.all(reads)).toEqual(Array(3).fill('STORAGE_FAILED'))
@@ -71,6 +74,17 @@ test('an idle helper ends, but not between the chunks of a read', async () => {
   timers.advance(HELPER_IDLE_MS)
   await once(helpers[0]!, 'exit')
   expect(await store.examine()).toMatchObject({ exists: true })
+})
+
+test('a bare name that is no directory is refused, even if the helper starts slowly', async () => {
+  const [{ execPath }, dataDir] = [process, temporaryFolder()]
+  onTestFinished(() => void Object.assign(process, { execPath }))
+  process.execPath = join(dataDir, 'slow-node')
+  await writeFile(process.execPath, `#!/bin/sh\nsleep 4\nexec "${execPath}" "$@"`, { mode: 0o700 })
+  const choice = { field: 'RAFTBASE_ARCHIVE', text: 'my-bucket/app' }
+  const log = createLogger({ level: 'silent' })
+  const opened = openArchive(choice, { dataDir, log, warn: () => undefined })
+  await expect(opened.then((archive) => archive.close())).rejects.toThrow('is ambiguous')
 })
 
 test.for([
