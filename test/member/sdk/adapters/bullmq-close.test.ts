@@ -51,6 +51,17 @@ test('close() gives up a job that awaits it, and says so once', async () => {
   expect([await states(), warnings]).toEqual([['active', 'waiting'], [ABANDONED]])
 })
 
+test('a job does not fail for good because close() takes its lock', async () => {
+  const { program, worker, warnings, states } = await running(({ cluster }) =>
+    cluster.lock('a', ({ signal }) => once(signal, 'abort').then(() => signal.throwIfAborted())),
+  )
+  const closed = worker.close()
+  // Calls still work while the cluster closes, as they do during a handover.
+  program.once('LeaseRevoke', (send) => closed.then(send))
+  await Promise.all([program.cluster.close(), closed])
+  expect([await states(), warnings]).toEqual([['active', 'waiting'], [ABANDONED]])
+})
+
 test('a closing worker reports a result that it could not store', async () => {
   const work = Promise.withResolvers<void>()
   const { program, worker, warnings } = await running(() => work.promise)

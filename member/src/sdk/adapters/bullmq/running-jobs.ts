@@ -1,6 +1,7 @@
 // Knows the jobs that one worker runs. A framework may close the cluster before the worker, and BullMQ
 // hides the errors of a closing worker. So the cluster's `close` waits here, and lost results are reported.
 
+import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Fetched } from './rules/fetching.ts'
 import { codeOf, type Host } from './store/host.ts'
 
@@ -14,6 +15,8 @@ export class RunningJobs {
   readonly #host: Host
   readonly #queue: string
   readonly #ids = new Set<string>()
+  /** The jobs that the cluster's `close` has given up. */
+  readonly #abandoned = new Set<string>()
   readonly #waiters = new Set<() => void>()
   #fetchCount = 0
   #finishing: Promise<void> | undefined
@@ -62,6 +65,16 @@ export class RunningJobs {
     return command
   }
 
+  /**
+   * Throws if `close` has given up the job. It then aborts the job's locks and calls, and that failure
+   * must not be final.
+   */
+  mustNotBeAbandoned(id: string): void {
+    if (!this.#abandoned.has(id)) return
+    const message = `job ${id} of ${this.#queue} failed while the cluster was closing, and will run again as stalled`
+    throw new RaftbaseError('SHUTTING_DOWN', message)
+  }
+
   /** The worker has closed. A program that forces this has chosen to give up its jobs. */
   close(isForced: boolean): void {
     const { handle } = this.#host
@@ -97,6 +110,7 @@ export class RunningJobs {
   #giveUp(): void {
     const ids = [...this.#ids]
     if (ids.length === 0) return
+    if (!this.mayFetch) for (const id of ids) this.#abandoned.add(id)
     this.#ids.clear()
     const more = ids.length > NAMED_MAX ? ` and ${ids.length - NAMED_MAX} more` : ''
     const jobs = `${this.#queue} (${ids.slice(0, NAMED_MAX).join(', ')}${more})`

@@ -22,6 +22,7 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
     { id = '', opts }: Pick<MinimalJob, 'id' | 'opts'>,
     { keep, fetchNext, ...rest }: Ending,
   ) => {
+    if (rest.state === 'failed') running.mustNotBeAbandoned(id)
     const command = client.run('finishJob', {
       id,
       retention: retentionOf(
