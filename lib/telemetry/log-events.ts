@@ -7,6 +7,7 @@ export const LOG_EVENTS = {
   startFailed: 'start failed',
   diskFull: 'no space left on the disk, waiting for it',
   clockSkew: 'the clock differs from the cluster time: check NTP',
+  memberSlow: 'this member is much slower than its peers',
   hostsNotCertified: 'certificate is not valid for advertised hosts',
   weakCertificates: 'certificates will be refused or distrusted',
   unusableCertificates: 'new certificates cannot be used, keeping the previous ones',

@@ -7,6 +7,7 @@ export const WARNING_CODES = {
   noData: 'RAFTBASE_NO_DATA',
   noTolerance: 'RAFTBASE_NO_FAULT_TOLERANCE',
   absent: 'RAFTBASE_MEMBER_UNREACHABLE',
+  memberSlow: 'RAFTBASE_MEMBER_SLOW',
   memberFailed: 'RAFTBASE_MEMBER_FAILED',
   discoveryFailed: 'RAFTBASE_DISCOVERY_FAILED',
   alarm: 'RAFTBASE_ALARM',

@@ -66,6 +66,7 @@ test('alarms, errors and lines with a cure are reported, and other lines are not
 test.each([
   [{ level: 'error', msg: 'call failed' }, 'RAFTBASE_MEMBER_PROBLEM'],
   [{ level: 'warn', msg: LOG_EVENTS.diskFull }, 'RAFTBASE_DISK_FULL'],
+  [{ level: 'warn', msg: LOG_EVENTS.memberSlow }, 'RAFTBASE_MEMBER_SLOW'],
 ])('%j has the code %s with and without a logger', (line, code) => {
   const emitted = vi.spyOn(process, 'emitWarning').mockReturnValue()
   onTestFinished(() => emitted.mockRestore())

@@ -11,12 +11,13 @@ import { withoutFlags } from '../setting-names.ts'
 const RENEW = `replace the certificate files (${DOCS_URL}/certificates.md)`
 const SEE_LOG = `pass a logger for details, and see ${DOCS_URL}/operations.md#when-something-is-wrong`
 
-const KNOWN = new Map<string, { readonly kind: WarningKind; readonly cure: string }>([
+const KNOWN = new Map<string, { readonly kind: WarningKind; readonly cure?: string }>([
   [
     LOG_EVENTS.diskFull,
     { kind: 'diskFull', cure: 'free space on the disk of dataDir, or enlarge it' },
   ],
   [LOG_EVENTS.clockSkew, { kind: 'clockSkew', cure: "synchronize the machines' clocks" }],
+  [LOG_EVENTS.memberSlow, { kind: 'memberSlow' }],
   [LOG_EVENTS.hostsNotCertified, { kind: 'badCertificate', cure: RENEW }],
   [LOG_EVENTS.weakCertificates, { kind: 'badCertificate', cure: RENEW }],
   [LOG_EVENTS.unusableCertificates, { kind: 'badCertificate', cure: RENEW }],

@@ -3,6 +3,7 @@
 // and load that all members share make none of them slow (docs/decisions/consensus.md#0161).
 
 import { quorumOf } from '../../../../../lib/health.ts'
+import { LOG_EVENTS } from '../../../../../lib/telemetry/log-events.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
 import type { MemberId } from '../../../wire/raft-types.ts'
 import type { Pace, Transport } from '../../transport/transport.ts'
@@ -114,7 +115,7 @@ export class PaceWatch {
     if (this.#score === SLOW_SCORE && !this.isSlow) {
       this.#slowSinceMs = nowMs
       const times = { majorityMs: Math.round(this.#time!.lowMs), fastestMs: fastest!.majorityMs }
-      log.warn(times, 'this member is much slower than its peers: check its network and CPU')
+      log.warn({ ...times, cure: 'check its network and CPU' }, LOG_EVENTS.memberSlow)
     } else if (this.#score === 0 && this.isSlow) {
       this.#slowSinceMs = undefined
       log.info('this member is no longer slower than its peers')
