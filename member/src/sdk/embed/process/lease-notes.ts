@@ -11,6 +11,7 @@ import { pause, systemClock, systemTimers } from '../../../../../lib/clock.ts'
 import { codeOf } from '../../../../../lib/net/connection-reason.ts'
 import { randomId } from '../../../../../lib/prng.ts'
 import { isLoopback } from '../../../config/address.ts'
+import { hasProcessEnded } from './process-end.ts'
 
 /** The oldest leases are listed, and they fill at most one page. */
 const LEASES_MAX = 256
@@ -66,7 +67,12 @@ export class LeaseNotes {
       const ids = BigInt64Array.from(this.#options.leases().slice(0, LEASES_MAX))
       // A kill after a truncation would leave nothing. The IDs that remain are of this process too.
       const flag = constants.O_WRONLY | constants.O_CREAT
-      await writeFile(file, new Uint8Array(ids.buffer), { flag }).catch(() => undefined)
+      // A cleaner of temporary files may have removed the folder, and another user may have made it.
+      await privateFolder()
+        .then((folder) =>
+          folder ? writeFile(file, new Uint8Array(ids.buffer), { flag }) : undefined,
+        )
+        .catch(() => undefined)
       if (++this.#writeCount > PROMPT_WRITES) await pause(systemTimers, WRITE_PAUSE_MS)
     }
     this.#isWriting = false
@@ -82,7 +88,7 @@ export class LeaseNotes {
     this.update()
     const clear = async (name: string): Promise<void> => {
       const [owner, pid] = name.split('-')
-      if (!hasEnded(Number(pid))) return
+      if (!hasProcessEnded(Number(pid))) return
       const file = join(folder, name)
       if (owner === program)
         await Promise.all(idsIn(await readFile(file)).map(this.#options.revoke))
@@ -101,16 +107,6 @@ export function areOnThisMachine(urls: readonly string[]): boolean {
 function idsIn(bytes: Uint8Array): readonly bigint[] {
   const count = Math.min(LEASES_MAX, Math.floor(bytes.length / ID_BYTES))
   return [...new Set(new BigInt64Array(Uint8Array.from(bytes).buffer, 0, count))]
-}
-
-/** A stopped process counts as alive, and so does another one that has got the same ID. */
-function hasEnded(pid: number): boolean {
-  try {
-    process.kill(pid, 0)
-    return false
-  } catch (error) {
-    return codeOf(error) === 'ESRCH'
-  }
 }
 
 /** A process ID means nothing on another machine, after a reboot or in another container. */

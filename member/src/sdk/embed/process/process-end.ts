@@ -279,3 +279,13 @@ function printCrash(error: unknown): void {
   const text = inspect(error, { customInspect: false, depth: 5 })
   printError(`${text}\n\nNode.js ${process.version}\n`)
 }
+
+/** A stopped process counts as alive, and so does another one that has got the same ID. */
+export function hasProcessEnded(pid: number): boolean {
+  try {
+    process.kill(pid, 0)
+    return false
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ESRCH'
+  }
+}
