@@ -19,6 +19,7 @@ export const RELEASES = {
   '0.3.0': '8b39898a',
   '0.4.0': '65445972',
   '0.5.0': 'f7af7130',
+  '0.6.0': '650eb995',
 } as const
 
 export interface Released {
