@@ -46,13 +46,8 @@ export function workerMethods(client: QueueClient, options: Partial<WorkerOption
       return finish(job, { state: 'completed', texts, keep, token, fetchNext }).catch(withoutRetry)
     },
     moveToFailed(job, failedReason, keep, token, fetchNext, fields) {
-      return finish(job, {
-        state: 'failed',
-        texts: failureOf({ ...fields, failedReason }),
-        keep,
-        token,
-        fetchNext,
-      })
+      const texts = failureOf({ ...fields, failedReason })
+      return finish(job, { state: 'failed', texts, keep, token, fetchNext })
     },
     async moveToDelayed(
       id,
