@@ -206,6 +206,18 @@ export const ARCHIVING = {
     platform.expect('the mark is withdrawn', !hasEnded(bucket.contents.timelines[0]!))
   },
 
+  async 'every outage of the storage warns as the first did'(platform) {
+    const bucket = await begin(platform, ALONE)
+    const [first] = platform.running
+    for (let outage = 0; outage < 3; outage++) {
+      first.warnings.delete('archiveLag/0')
+      bucket.stateFor = () => 'away'
+      await platform.until('it warns', 25_000, () => first.warnings.has('archiveLag/0'))
+      bucket.stateFor = () => 'healthy'
+      await platform.pass(15_000)
+    }
+  },
+
   async 'the time after an orderly stop is no lag'(platform) {
     const bucket = await begin(platform, ALONE)
     const [first] = platform.running

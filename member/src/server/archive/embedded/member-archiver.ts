@@ -2,6 +2,7 @@
 // It refuses the member's writes whenever the archive may claim to be complete without them: from
 // before an end mark is written until it is withdrawn, and until a restored cluster has a base.
 
+import type { ArchiveReport } from '../../../../../lib/contracts/archive-report.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Member } from '../../../store/node/member.ts'
 import type { Problem } from '../../discovery/problems.ts'
@@ -22,6 +23,8 @@ const TURN_MS_MAX = 3000
 const RESTART_MS = 5000
 const CHECK_MS = 1000
 const LAG_SECONDS_MAX = 10
+/** A lag is over below this, so a slow storage that hovers around the limit warns only once. */
+const CAUGHT_UP_SECONDS = 3
 /** A failure that passes sooner needs no person. */
 const FAILURE_MS = 3000
 const NO_ARCHIVER: Problem = {
@@ -54,6 +57,7 @@ export class MemberArchiver {
   #restartAtMs = 0
   #checkAtMs = 0
   #storedIndex = 0
+  #peakLagSeconds = 0
 
   constructor(member: Member, options: EmbeddedOptions) {
     this.#member = member
@@ -152,13 +156,16 @@ export class MemberArchiver {
     // A member that leads again may still wait for an upload of its earlier term.
     const archiver =
       this.#archiver ?? (this.#leadingSinceMs === undefined ? undefined : this.#writer)
-    if (archiver !== undefined) this.problems = problemsOf(archiver, this.#stage)
+    const report = archiver?.report()
+    const lag = report?.lagSeconds ?? 0
+    this.#peakLagSeconds = lag < CAUGHT_UP_SECONDS ? 0 : Math.max(this.#peakLagSeconds, lag)
+    if (report !== undefined) this.problems = problemsOf(report, this.#stage, this.#peakLagSeconds)
     else this.problems = isCovered ? [] : [NO_ARCHIVER]
   }
 }
 
-function problemsOf(archiver: Archiver, stage: ArchiveStage): Problem[] {
-  const { failures, lagSeconds } = archiver.report()
+function problemsOf(report: ArchiveReport, stage: ArchiveStage, peakLagSeconds: number): Problem[] {
+  const { failures, lagSeconds } = report
   const effect = stage === 'awaitingBase' ? 'the restored cluster does not serve yet, because ' : ''
   const problems = failures.map(
     ({ code, detail, cure }): Problem => ({
@@ -167,9 +174,10 @@ function problemsOf(archiver: Archiver, stage: ArchiveStage): Problem[] {
       message: inVariables(`${effect}the archive has a problem (${detail}): ${cure}`),
     }),
   )
-  if (lagSeconds < LAG_SECONDS_MAX || stage === 'awaitingBase') return problems
+  if (peakLagSeconds < LAG_SECONDS_MAX || stage === 'awaitingBase') return problems
   // The warning is repeated whenever the lag has grown fourfold.
-  const step = Math.floor(Math.log2(lagSeconds / LAG_SECONDS_MAX) / 2)
+  const step = Math.floor(Math.log2(peakLagSeconds / LAG_SECONDS_MAX) / 2)
   const message = `the archive is at least ${Math.floor(lagSeconds)} seconds behind, and the writes of that time are lost if all disks are: check the storage of RAFTBASE_ARCHIVE and the connection to it`
-  return [...problems, { kind: `archiveLag/${step}`, afterMs: 0, message }]
+  // Only a problem that has to last is reported again as soon as it returns.
+  return [...problems, { kind: `archiveLag/${step}`, afterMs: 1, message }]
 }
