@@ -11,6 +11,7 @@ import { isExplicitPath } from '../../backup/location.ts'
 import type { StorageContext } from '../../backup/storage.ts'
 import { diskCapacityOf } from '../../boot/disk-space.ts'
 import { HelperStore } from '../helper/helper-store.ts'
+import { readMountTable } from '../helper/mount-watch.ts'
 import { readKeyFile } from '../keys.ts'
 import { openArchiveStore } from '../open-store.ts'
 import type { ArchiveStore } from '../ports.ts'
@@ -72,7 +73,12 @@ async function openDirectory(path: string, opening: Opening): Promise<ArchiveSto
     const message = `${field} is used without a helper process (${cause}), so this program stops if the mount of ${path} hangs: remove that cause, or use a bucket`
     warn('archive/noHelper', message)
   }
-  const store = new HelperStore(path, { ...context, timers: systemTimers, onFallback })
+  const store = new HelperStore(path, {
+    ...context,
+    timers: systemTimers,
+    onFallback,
+    readMountTable,
+  })
   const mustExist = !isExplicitPath(text) && text !== path
   const ambiguous = `is ambiguous: write s3://${text} for a bucket, or ./${text} for a directory`
   const examined = store.examine().catch((error: unknown) => warnOfFailure(error, opening))

@@ -2,6 +2,7 @@
 // process, a system call on a hung mount would occupy one of the four threads that all file calls and
 // DNS lookups share, and neither the member's thread nor the process could exit before it returned.
 
+import { resolve } from 'node:path'
 import type { TimerHandle, Timers } from '../../../../../lib/clock.ts'
 import { VERSION } from '../../../version.ts'
 import { BackupFailure } from '../../backup/failure.ts'
@@ -15,14 +16,19 @@ import {
   type ProgramMethods,
   serveDirectory,
 } from './methods.ts'
+import { MountWatch } from './mount-watch.ts'
 
 /** An archiver writes more often than this, so only the leader keeps its helper. */
 export const HELPER_IDLE_MS = 20_000
+export const MOUNT_CHECK_MS = 5000
+/** No helper is replaced while this many have outlived their SIGKILL. */
+export const STUCK_HELPERS_MAX = 4
 
 type Link = HelperLink<HelperMethods>
 
 interface HelperOptions extends StorageContext {
   readonly timers: Timers
+  readonly readMountTable: () => string
   /** Reports that no helper can run, so that this process makes the calls itself. */
   readonly onFallback: (cause: string) => void
 }
@@ -35,9 +41,15 @@ export class HelperStore implements ArchiveStore {
   #stopHelper: ((reason: unknown) => void) | undefined
   #idleTimer: TimerHandle | undefined
   #callCount = 0
+  #realPath: string
+  #mounts = new MountWatch()
+  /** True if calls have been open ever since the mount was found replaced. */
+  #mayUseOldMount = false
+  #helperCount = 0
 
   constructor(path: string, options: HelperOptions) {
     this.location = path
+    this.#realPath = resolve(path)
     this.#options = options
     this.#methods = { warn: options.warn }
     options.signal.addEventListener('abort', () => this.#stop(options.signal.reason))
@@ -48,8 +60,11 @@ export class HelperStore implements ArchiveStore {
     return this.#use(() => Promise.resolve())
   }
 
-  examine(): Promise<DirectoryFacts> {
-    return this.#use((link) => link.call('examine'))
+  async examine(): Promise<DirectoryFacts> {
+    const facts = await this.#use((link) => link.call('examine'))
+    this.#realPath = facts.realPath
+    this.#resetMountWatch()
+    return facts
   }
 
   list(prefix: string): Promise<readonly ListedFile[]> {
@@ -113,7 +128,27 @@ export class HelperStore implements ArchiveStore {
 
   #release(): void {
     if (--this.#callCount > 0 || this.#stopHelper === undefined) return
+    this.#mayUseOldMount = false
     this.#idleTimer = this.#options.timers.after(HELPER_IDLE_MS, () => this.#stop(ended('idle')))
+  }
+
+  #resetMountWatch(): void {
+    this.#mounts = new MountWatch()
+    this.#mayUseOldMount = false
+    this.#checkMount()
+  }
+
+  /** A call to a detached mount may never return. A slow call to the current one is left alone. */
+  #checkMount(): void {
+    if (this.#mayUseOldMount && this.#helperCount <= STUCK_HELPERS_MAX) {
+      return this.#stop(ended('its mount was replaced'))
+    }
+    try {
+      const isReplaced = this.#mounts.update(this.#options.readMountTable(), this.#realPath)
+      this.#mayUseOldMount ||= isReplaced && this.#callCount > 0
+    } catch (error) {
+      this.#options.warn(`the table of mounts cannot be read: ${(error as Error).message}`)
+    }
   }
 
   /** The next call starts another helper. */
@@ -152,7 +187,12 @@ export class HelperStore implements ArchiveStore {
     }
     child.on('message', (message: LinkMessage) => link.receive(message)).on('exit', onExit)
     child.on('error', (error) => link.fail(ended(error.message)))
+    this.#helperCount++
+    child.once('exit', () => this.#helperCount--)
+    this.#resetMountWatch()
+    const mountTimer = this.#options.timers.every(MOUNT_CHECK_MS, () => this.#checkMount())
     this.#stopHelper = (reason) => {
+      mountTimer.cancel()
       link.fail(reason)
       // Some mounts delay even SIGKILL, so nothing waits for the exit.
       child.off('exit', onExit).kill('SIGKILL')

@@ -1,7 +1,7 @@
 // Everything that a program asks of its archive's directory. Any of these calls may hang forever.
 
 import { realpath } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { VERSION } from '../../../version.ts'
 import { keepsDisk } from '../../discovery/volume.ts'
 import { DirectoryStore } from '../directory-store.ts'
@@ -38,11 +38,14 @@ export interface DirectoryFacts {
   readonly exists: boolean
   /** False if the directory ends with its container. */
   readonly isKept: boolean
+  readonly realPath: string
 }
 
 async function examine(path: string): Promise<DirectoryFacts> {
   // The first listing reports any other cause than a missing directory.
   const found = await realpath(path).catch(() => undefined)
-  if (found !== undefined) return { exists: true, isKept: keepsDisk(found) }
-  return { exists: false, isKept: dirname(path) === path || (await examine(dirname(path))).isKept }
+  if (found !== undefined) return { exists: true, isKept: keepsDisk(found), realPath: found }
+  if (dirname(path) === path) return { exists: false, isKept: true, realPath: path }
+  const { isKept, realPath } = await examine(dirname(path))
+  return { exists: false, isKept, realPath: join(realPath, basename(path)) }
 }

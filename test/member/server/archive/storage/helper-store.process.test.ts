@@ -12,6 +12,8 @@ import { openArchive } from '../../../../../member/src/server/archive/embedded/o
 import {
   HELPER_IDLE_MS,
   HelperStore,
+  MOUNT_CHECK_MS,
+  STUCK_HELPERS_MAX,
 } from '../../../../../member/src/server/archive/helper/helper-store.ts'
 import { BackupFailure } from '../../../../../member/src/server/backup/failure.ts'
 import { ManualTimers } from '../../../../support/manual-timers.ts'
@@ -27,13 +29,16 @@ function open() {
   const warn = (text: string): void => void warnings.push(text)
   const onChild = (message: unknown) => helpers.push((message as { process: ChildProcess }).process)
   subscribe('child_process', onChild)
-  const options = { signal: controller.signal, warn, onFallback: warn, timers }
-  const store = new HelperStore(join(temporaryFolder(), 'archive'), options)
+  const folder = temporaryFolder()
+  const mount = { id: 2, point: folder }
+  const readMountTable = () => `1 0 8:1 / / rw\n${mount.id} 1 0:50 / ${mount.point} rw\n`
+  const options = { signal: controller.signal, warn, onFallback: warn, timers, readMountTable }
+  const store = new HelperStore(join(folder, 'archive'), options)
   onTestFinished(() => {
     unsubscribe('child_process', onChild)
     controller.abort(STOPPED)
   })
-  return { store, keys: [], s3: undefined, warnings, controller, timers, helpers }
+  return { store, keys: [], s3: undefined, warnings, controller, timers, helpers, mount }
 }
 
 /** Leaves three calls hanging in the helper. */
@@ -65,6 +70,35 @@ test('a helper outlasts the signals for its program but not its channel, and is 
   expect(await Promise.all(reads)).toEqual(Array(3).fill('STORAGE_FAILED'))
   expect(await store.list('')).toHaveLength(1)
   expect([helpers.length, warnings]).toEqual([2, []])
+})
+
+test('calls are given up once their mount is replaced, but not while it is slow or missing', async () => {
+  const { store, helpers, timers, mount } = open()
+  const { point } = mount
+  const reads = await hang(store)
+  timers.advance(100 * MOUNT_CHECK_MS)
+  Object.assign(mount, { id: 3, point: '/elsewhere' })
+  timers.advance(100 * MOUNT_CHECK_MS)
+  expect(helpers[0]!.killed).toBe(false)
+  mount.point = point
+  timers.advance(2 * MOUNT_CHECK_MS)
+  expect(helpers[0]!.killed).toBe(true)
+  expect(await Promise.all(reads)).toEqual(Array(3).fill('STORAGE_FAILED'))
+  expect(await store.list('')).toHaveLength(1)
+})
+
+test('helpers that outlive their kill do not pile up', async () => {
+  const { store, helpers, timers, mount } = open()
+  void (await hang(store))
+  onTestFinished(() => helpers.forEach((helper) => helper.disconnect()))
+  for (let i = 0; i < STUCK_HELPERS_MAX + 2; i++) {
+    helpers.at(-1)!.kill = () => true
+    mount.id++
+    timers.advance(2 * MOUNT_CHECK_MS)
+    if (i < STUCK_HELPERS_MAX) void failureCode(buffer(store.read('t/hung')))
+    await store.list('')
+  }
+  expect(helpers).toHaveLength(STUCK_HELPERS_MAX + 1)
 })
 
 test('an idle helper ends, but not between the chunks of a read', async () => {
