@@ -68,7 +68,13 @@ const log = createLogger({
 const parts = managed && openThreadParts(managed, { log, levels }, (one) => outbox.send(one))
 const host = isShared === true ? new SharingHost(port, log) : undefined
 
-async function run(opened: { archive?: LoneArchive }): Promise<void> {
+interface Opened {
+  archive?: LoneArchive
+  /** The previous host may have left the archive to this one, so an exit waits for the takeover. */
+  takeover?: PromiseWithResolvers<void>
+}
+
+async function run(opened: Opened): Promise<void> {
   raiseAddressTimeout()
   const earlyMessages: ToMember[] = []
   let serve = (message: ToMember): void => {
@@ -77,14 +83,25 @@ async function run(opened: { archive?: LoneArchive }): Promise<void> {
   }
   port.on('message', (batch: unknown[] | HostRequest | FinishRequest) => {
     if (Array.isArray(batch)) for (const message of unpack<ToMember>(batch)) serve(message)
-    else if (batch === 'finishArchive') void finishArchive(opened.archive)
+    else if (batch === 'finishArchive') void finishArchive(opened)
     else void host?.request(batch)
   })
-  const attempt = host ? await host.elected(config, stopping.signal) : { predecessorWaitMs }
+  const attempt = host
+    ? await host.elected(config, stopping.signal)
+    : { predecessorWaitMs, isTakeover: false }
   if (attempt === undefined) return
   if (archive !== undefined) {
+    const { isTakeover } = attempt
+    if (isTakeover) opened.takeover = Promise.withResolvers()
+    const sharing = { isTakeover, hasSuccessor: () => host?.hasSuccessor === true }
     const { LoneArchive: Lone } = await import('../../server/archive/embedded/lone-archive.ts')
-    opened.archive = await Lone.open(archive, { config, log, warn, signal: stopping.signal })
+    opened.archive = await Lone.open(archive, {
+      ...sharing,
+      config,
+      log,
+      warn,
+      signal: stopping.signal,
+    })
     await opened.archive.prepare()
   }
   const waitMs = attempt.predecessorWaitMs
@@ -104,6 +121,7 @@ async function run(opened: { archive?: LoneArchive }): Promise<void> {
   publishState(member)
   outbox.send({ type: 'started' })
   host?.serve(member.accept)
+  opened.takeover?.resolve()
   const endDuties = unmanaged && startDuties(member.node, unmanaged, { config, log, warn })
   const failure = await Promise.race([stop.promise, member.failed])
   endDuties?.()
@@ -115,10 +133,11 @@ async function run(opened: { archive?: LoneArchive }): Promise<void> {
   outbox.send({ type: 'stopped' })
 }
 
-async function finishArchive(lone: LoneArchive | undefined): Promise<void> {
+async function finishArchive(opened: Opened): Promise<void> {
+  await opened.takeover?.promise
   // A guest in this process may be blocked by the exit, so nothing waits for the guests.
   void host?.drain()
-  if ((await lone?.finish()) !== false) Atomics.store(archiveFinished!, 0, 1)
+  if ((await opened.archive?.finish()) !== false) Atomics.store(archiveFinished!, 0, 1)
 }
 
 function servingCalls(member: RunningMember, stop: () => void): (message: ToMember) => void {
@@ -178,7 +197,7 @@ function publishState({ node }: RunningMember): void {
 
 /** Resolves when the member has stopped and the program has been notified. */
 async function runThread(): Promise<void> {
-  const opened: { archive?: LoneArchive } = {}
+  const opened: Opened = {}
   try {
     await run(opened)
   } catch (error) {

@@ -60,6 +60,7 @@ export class Archiver {
   #isSkewed = false
   #finishingSinceMs: number | undefined
   #hasEnded = false
+  #hasBegunEndMark = false
 
   constructor(options: ArchiverOptions) {
     const idleMs = Math.min(options.policy.idleMs, options.isContinuable ? LIVE_IDLE_MS : Infinity)
@@ -77,6 +78,10 @@ export class Archiver {
   /** True once `finish` has succeeded. */
   get hasEnded(): boolean {
     return this.#hasEnded
+  }
+
+  get hasBegunEndMark(): boolean {
+    return this.#hasBegunEndMark
   }
 
   get storedIndex(): number | undefined {
@@ -207,6 +212,7 @@ export class Archiver {
     }
     const isComplete = headStoredAtMs > (this.#finishingSinceMs ?? Infinity) && !writer.isSuspect
     if (!isComplete || this.#stopping.signal.aborted) return
+    this.#hasBegunEndMark = true
     await writer.mark({ ...facts, kind: 'end' })
     // The last copies of the data leave after this, and files may have vanished since the last listing.
     const [listed] = timelinesOf(await this.#options.store.list(`${writer.name}/`))

@@ -114,6 +114,32 @@ test.runIf(IS_LINUX)('a directory that hangs holds up no write and no way of end
   for (const { stderr } of instances) expect(stderr).toContain('RAFTBASE_ARCHIVE_INCOMPLETE')
 })
 
+test.runIf(IS_LINUX)(
+  'workers hand over beside a hung archive, and the last completes it',
+  async () => {
+    const platform = new Platform()
+    const environment = { RAFTBASE_ARCHIVE: './archive', RAFTBASE_DISCOVER: '' }
+    let [worker] = await platform.start([{ environment }])
+    const { host, dataDir } = worker!
+    for (const manner of ['exit', 'unhandled', 'close'] as const) {
+      const [next] = await platform.start([{ host, environment, manner }])
+      hangArchive(worker!)
+      await platform.stop([worker!])
+      expect(worker!.stderr).not.toContain('RAFTBASE_ARCHIVE_INCOMPLETE')
+      await platform.progress()
+      await platform.progress()
+      worker = next
+    }
+    expect(platform.output).toContain('for the next worker to archive')
+    const note = join(dataDir, 'sharing/archive-open')
+    expect(existsSync(note)).toBe(true)
+    await platform.stop([worker!])
+    expect(existsSync(note)).toBe(false)
+    expect(globSync(join(platform.folder, 'archive/*/*.end'))).toHaveLength(1)
+    await raftbase(platform, 'archive verify ./archive')
+  },
+)
+
 test('an instance with data serves beside a bucket that never answers, and names it', async () => {
   const bucket = createServer((socket) => socket.on('error', () => socket.destroy()).resume())
   await once(bucket.listen(0, '127.0.0.1'), 'listening')

@@ -7,7 +7,7 @@ import type { ToMember } from '../port-messages.ts'
 import { sharedCell } from '../process/process-end.ts'
 import { finishArchiveBeforeExit } from './archive-exit.ts'
 import { pauseBeforeExit } from './exit-pause.ts'
-import type { HostNotice, HostRequest } from './host.ts'
+import type { Attempt, HostNotice, HostRequest } from './host.ts'
 
 export interface ThreadExit {
   readonly code: number
@@ -40,10 +40,10 @@ export class Candidate {
   }
 
   /** Runs the member until the thread exits. Returns undefined if the directory has another host. */
-  async maybeHost(predecessorWaitMs: number): Promise<ThreadExit | undefined> {
+  async maybeHost(attempt: Attempt): Promise<ThreadExit | undefined> {
     await this.idle()
     this.#waiting = Promise.withResolvers()
-    this.thread.postMessage({ predecessorWaitMs } satisfies HostRequest, [])
+    this.thread.postMessage(attempt satisfies HostRequest, [])
     return this.idle()
   }
 

@@ -27,8 +27,10 @@ export type HostNotice = 'waiting' | 'otherProcess'
 export type HostRequest = Attempt | Int32Array | 'resume'
 
 /** Asks a waiting thread to become the host. */
-interface Attempt {
+export interface Attempt {
   readonly predecessorWaitMs: number
+  /** True if the program has been connected to an earlier host. */
+  readonly isTakeover: boolean
 }
 
 interface Guest {
@@ -113,6 +115,11 @@ export class SharingHost {
   drain(): Promise<void> {
     this.#accept = undefined
     return this.#dismiss(undefined)
+  }
+
+  /** True if another process has connected again after `drain`, and so means to go on. */
+  get hasSuccessor(): boolean {
+    return [...this.#guests.values()].some(({ pid, calls }) => pid !== process.pid && !calls)
   }
 
   async close(): Promise<void> {

@@ -75,18 +75,20 @@ export class SharedThread extends EventEmitter {
   async #follow(): Promise<ThreadExit | undefined> {
     // A reload stops the old worker as soon as this one listens.
     if (cluster.isWorker) await this.#loadCandidate().idle()
+    let isTakeover = false
     let lockedSinceMs: number | undefined
     while (!this.#isStopping) {
       const found: unknown = await dialHost(this.#options.config).catch((error: unknown) => error)
       if (found instanceof Link) {
         if (!cluster.isWorker) this.#dropCandidate()
         await this.#visit(found)
+        isTakeover = true
         lockedSinceMs = undefined
         continue
       }
       if (this.#isStopping) break
-      const waitMs = this.#waitUntilMs - systemClock.monotonicMs()
-      const exit = await this.#loadCandidate().maybeHost(waitMs)
+      const predecessorWaitMs = this.#waitUntilMs - systemClock.monotonicMs()
+      const exit = await this.#loadCandidate().maybeHost({ predecessorWaitMs, isTakeover })
       if (this.#isStopping && !this.#isHost) break
       if (exit !== undefined) return exit
       const nowMs = systemClock.monotonicMs()

@@ -1,5 +1,6 @@
 // Restores and archives the member of a program without discovery, whose agent does so otherwise.
 
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pause, systemClock, systemTimers, type TimerHandle } from '../../../../../lib/clock.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
@@ -8,6 +9,7 @@ import type { ArchiveChoice } from '../../../config/archive-variables.ts'
 import type { MemberConfig } from '../../../config/config.ts'
 import type { Member } from '../../../store/node/member.ts'
 import { DiskFileSystem } from '../../../store/wal/disk.ts'
+import { SHARING_FOLDER } from '../../../store/wal/metadata.ts'
 import { namesIn } from '../../../store/wal/snapshot-file.ts'
 import { hasMemberData, refuseEtcdData } from '../../boot/etcd-data.ts'
 import { ARCHIVE_INCOMPLETE, ARCHIVING_MS_MAX } from '../../discovery/leaving.ts'
@@ -18,12 +20,25 @@ import { TICK_MS } from '../../discovery/route.ts'
 import type { MemberArchiver } from './member-archiver.ts'
 import { type OpenedArchive, openArchive } from './open-archive.ts'
 
+/**
+ * This file tells the next host that it need not withdraw an end mark. It counts only in a takeover,
+ * which no crash of the machine precedes, so it needs no fsync.
+ */
+const OPEN_NOTE = 'archive-open'
+/** The storage gets this long to take the rest of the log while another worker waits. */
+const HANDOVER_MS = 1200
+const LEFT_TO_WORKER =
+  'the storage of RAFTBASE_ARCHIVE is slow or hangs, so this process leaves the last writes for the next worker to archive: check that storage, and keep the data directory if no worker goes on'
+
 interface LoneOptions {
   readonly config: MemberConfig
   readonly log: Logger
   readonly warn: Warn
   /** It aborts if the program gives up the start. */
   readonly signal: AbortSignal
+  readonly isTakeover: boolean
+  /** Returns true while another process waits to take the member over. */
+  readonly hasSuccessor: () => boolean
 }
 
 export class LoneArchive {
@@ -31,7 +46,9 @@ export class LoneArchive {
   readonly #options: LoneOptions
   readonly #problems: ProblemLog
   readonly #fs = new DiskFileSystem()
-  readonly #facts = { others: [], isEnding: false, awaitsBase: false }
+  readonly #facts = { others: [], isEnding: false, awaitsBase: false, isLeftOpen: false }
+  readonly #noteFile: string
+  #finished: Promise<boolean> | undefined
   #archiver: MemberArchiver | undefined
   #stage: ArchiveStage | undefined
   #timer: TimerHandle | undefined
@@ -46,6 +63,9 @@ export class LoneArchive {
     this.#opened = opened
     this.#options = options
     this.#problems = new ProblemLog({ clock: systemClock, warn: options.warn })
+    this.#noteFile = join(options.config.dataDir, SHARING_FOLDER, OPEN_NOTE)
+    this.#facts.isLeftOpen = options.isTakeover && existsSync(this.#noteFile)
+    if (!options.isTakeover) this.#noteOpen(false)
   }
 
   /** Resolves once the directory has data or may stay empty. Rejects if the signal aborts. */
@@ -82,18 +102,49 @@ export class LoneArchive {
       await removeRestoreNote(this.#fs, config.dataDir)
       this.#facts.awaitsBase = false
     }
+    if (this.#stage === 'open' && !this.#facts.isEnding) this.#noteOpen(true)
   }
 
-  /** Refuses further writes, stores the rest of the log, and marks the end. Resolves with whether it did. */
+  /**
+   * Refuses further writes, stores the rest of the log, and marks the end. Resolves with whether it
+   * did, or has left that to another worker.
+   */
   async finish(): Promise<boolean> {
     if (this.#archiver === undefined || this.#facts.awaitsBase) return true
+    this.#finished ??= this.#finish(this.#archiver)
+    return this.#finished
+  }
+
+  async #finish(archiver: MemberArchiver): Promise<boolean> {
+    const wasOpen = this.#stage === 'open' || this.#facts.isLeftOpen
+    this.#noteOpen(false)
     this.#facts.isEnding = true
-    const timeoutAtMs = systemClock.monotonicMs() + ARCHIVING_MS_MAX
-    while (this.#stage !== 'ended' && systemClock.monotonicMs() < timeoutAtMs) {
+    const startMs = systemClock.monotonicMs()
+    while (this.#stage !== 'ended' && systemClock.monotonicMs() - startMs < ARCHIVING_MS_MAX) {
+      const isLate = systemClock.monotonicMs() - startMs >= HANDOVER_MS
+      if (isLate && !archiver.hasBegunEndMark && this.#options.hasSuccessor()) {
+        // A stopped archiver begins no end mark.
+        this.#timer?.cancel()
+        archiver.stop()
+        this.#noteOpen(wasOpen)
+        this.#problems.report('archiveLag/handover', LEFT_TO_WORKER)
+        // This lets the warning reach the program before a signal ends it.
+        await pause(systemTimers, TICK_MS / 2)
+        return true
+      }
       await pause(systemTimers, TICK_MS / 5)
     }
     if (this.#stage !== 'ended') this.#problems.report('archiveIncomplete', ARCHIVE_INCOMPLETE)
     return this.#stage === 'ended'
+  }
+
+  #noteOpen(isOpen: boolean): void {
+    try {
+      if (isOpen) writeFileSync(this.#noteFile, '', { mode: 0o600 })
+      else rmSync(this.#noteFile, { force: true })
+    } catch (err) {
+      this.#options.log.warn({ err }, "the archive's state cannot be noted for other workers")
+    }
   }
 
   close(): void {

@@ -41,6 +41,8 @@ export interface ArchivingFacts {
   /** True while the cluster is about to lose its majority in an orderly stop. */
   readonly isEnding: boolean
   readonly awaitsBase: boolean
+  /** True if the member was taken over from a worker that served, and that began no end mark. */
+  readonly isLeftOpen?: boolean
 }
 
 export class MemberArchiver {
@@ -58,6 +60,7 @@ export class MemberArchiver {
   #checkAtMs = 0
   #storedIndex = 0
   #peakLagSeconds = 0
+  #hasBegunEndMark = false
 
   constructor(member: Member, options: EmbeddedOptions) {
     this.#member = member
@@ -67,6 +70,10 @@ export class MemberArchiver {
 
   get hasBase(): boolean {
     return this.#archiver?.isEstablished === true
+  }
+
+  get hasBegunEndMark(): boolean {
+    return this.#hasBegunEndMark || this.#writer?.hasBegunEndMark === true
   }
 
   /** The owner calls this about ten times a second. */
@@ -96,7 +103,10 @@ export class MemberArchiver {
     this.#archiver = undefined
   }
 
-  #nextStage({ others, isEnding }: ArchivingFacts, nowMs: number): ArchiveStage {
+  #nextStage(
+    { others, isEnding, isLeftOpen = false }: ArchivingFacts,
+    nowMs: number,
+  ): ArchiveStage {
     const stage = this.#stage
     if (isEnding) {
       if (stage === 'ended') return stage
@@ -110,7 +120,7 @@ export class MemberArchiver {
       (one) => isServing(one) && (one.archiving?.stage ?? 'open') === 'open',
     )
     const isOverdue = nowMs - (this.#waitingSinceMs ?? nowMs) >= START_MS_MAX
-    return isOpen || this.hasBase || isOverdue ? 'open' : stage
+    return isOpen || isLeftOpen || this.hasBase || isOverdue ? 'open' : stage
   }
 
   #isTurn({ others }: ArchivingFacts, nowMs: number): boolean {
@@ -143,6 +153,7 @@ export class MemberArchiver {
       log.error({ err }, 'the archiver has failed, and starts again')
       this.#restartAtMs = clock.monotonicMs() + RESTART_MS
     }
+    this.#hasBegunEndMark = this.hasBegunEndMark
     this.#writer = undefined
   }
 
