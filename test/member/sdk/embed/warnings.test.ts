@@ -87,6 +87,13 @@ test('a recurring failure is reported again after ten minutes without it', () =>
   expect(reported).toEqual([0, 29])
 })
 
+test("an error of the archiver has the archive's code", () => {
+  const fields: object[] = []
+  const line = JSON.stringify({ level: 'error', msg: 'gap in the archive: files are lost' })
+  warnOfLine(line, warningsTo({ warn: (one) => void fields.push(one) }))
+  expect(fields).toEqual([{ code: 'RAFTBASE_ARCHIVE_PROBLEM' }])
+})
+
 test('discovery reports a second outage as it did the first', () => {
   let second = 0
   const reported: number[] = []

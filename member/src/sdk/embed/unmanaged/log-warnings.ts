@@ -10,6 +10,7 @@ import { withoutFlags } from '../setting-names.ts'
 
 const RENEW = `replace the certificate files (${DOCS_URL}/certificates.md)`
 const SEE_LOG = `pass a logger for details, and see ${DOCS_URL}/operations.md#when-something-is-wrong`
+const ABOUT_ARCHIVE = /\barchiv|^a base /
 
 const KNOWN = new Map<string, { readonly kind: WarningKind; readonly cure?: string }>([
   [
@@ -61,5 +62,6 @@ export function logLine(logger: MemberLogger, line: string): void {
 function kindOf(level: string, msg: string, cure: string | undefined): WarningKind {
   if (msg === LOG_EVENTS.openWrites) return 'unprotectedPort'
   const isHandled = level === 'warn' && cure === undefined
-  return KNOWN.get(msg)?.kind ?? (isHandled ? 'notice' : 'memberProblem')
+  const problem = ABOUT_ARCHIVE.test(msg) ? 'archive' : 'memberProblem'
+  return KNOWN.get(msg)?.kind ?? (isHandled ? 'notice' : problem)
 }
