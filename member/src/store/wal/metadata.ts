@@ -53,6 +53,8 @@ export const ETCD_GUARD_FILE = 'proxy'
 export const GIT_IGNORE_FILE = '.gitignore'
 /** The workers that share an embedded member keep a lock and an address here. It holds no data. */
 export const SHARING_FOLDER = 'sharing'
+/** This exists from when a host leaves its archive incomplete until the next host serves. */
+export const ARCHIVE_LEFT_FILE = `${SHARING_FOLDER}/archive-left`
 /** A member's files can be in these places of a data directory (server/boot/data-layout.ts). */
 export const STORE_PLACES = ['.', 'member/raftbase', 'member.moving/raftbase'] as const
 /** One version covers all files in a data directory. The member's status reports it. */

@@ -140,6 +140,27 @@ test.runIf(IS_LINUX)(
   },
 )
 
+test.runIf(IS_LINUX)(
+  'a worker that is stopped during its takeover completes the archive',
+  async () => {
+    const platform = new Platform()
+    const environment = { RAFTBASE_ARCHIVE: './archive', RAFTBASE_DISCOVER: '' }
+    const [first] = await platform.start([{ environment }])
+    writeFileSync(
+      join(platform.folder, 'stop.cjs'),
+      `process.once('worker', () => process.kill(process.pid, 'SIGTERM'))`,
+    )
+    const stopsItself = { ...environment, NODE_OPTIONS: '--require ./stop.cjs' }
+    const [last] = await platform.start([
+      { host: first!.host, environment: stopsItself, manner: 'unhandled' },
+    ])
+    hangArchive(first!)
+    await platform.stop([first!])
+    expect(await last!.ended).toBe('SIGTERM')
+    expect(globSync(join(platform.folder, 'archive/*/*.end'))).toHaveLength(1)
+  },
+)
+
 test('an instance with data serves beside a bucket that never answers, and names it', async () => {
   const bucket = createServer((socket) => socket.on('error', () => socket.destroy()).resume())
   await once(bucket.listen(0, '127.0.0.1'), 'listening')

@@ -1,9 +1,12 @@
 // Lets a lone member complete its archive when the process ends without `close`. Signals keep the
 // effect that they had. A program without an archive gets none of these listeners.
 
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import { pause, systemTimers } from '../../../../../lib/clock.ts'
 import { ARCHIVE_INCOMPLETE, ARCHIVING_MS_MAX } from '../../../server/discovery/leaving.ts'
+import { ARCHIVE_LEFT_FILE } from '../../../store/wal/metadata.ts'
 import { warnAtExit } from '../../warnings.ts'
 import { beforeProcessEnd, untilSet } from '../process/process-end.ts'
 
@@ -15,7 +18,26 @@ export type FinishRequest = 'finishArchive'
 /** The member has stopped, and only requests to the storage may keep its thread alive. */
 export type ArchiveNotice = 'archiveClosed'
 
-export function finishArchiveBeforeExit(thread: Worker, finished: Int32Array): void {
+/** A worker that stops may be the last one, so it waits until an archive that was left has a host. */
+export async function untilArchiveHasHost(dataDir: string): Promise<void> {
+  for (
+    let waitedMs = 0;
+    waitedMs < ARCHIVING_MS_MAX && isArchiveLeft(dataDir);
+    waitedMs += POLL_MS
+  ) {
+    await pause(systemTimers, POLL_MS)
+  }
+}
+
+export function isArchiveLeft(dataDir: string): boolean {
+  return existsSync(join(dataDir, ARCHIVE_LEFT_FILE))
+}
+
+export function finishArchiveBeforeExit(
+  thread: Worker,
+  finished: Int32Array,
+  dataDir: string,
+): void {
   let isOver: (() => boolean) | undefined
   let hasReturned = false
   const isDone = (): boolean => {
@@ -31,6 +53,7 @@ export function finishArchiveBeforeExit(thread: Worker, finished: Int32Array): v
     // A program that handles the signal may still write, until it closes or exits.
     signalled: () => undefined,
     stop: async () => {
+      await untilArchiveHasHost(dataDir)
       while (!isDone()) await pause(systemTimers, POLL_MS)
     },
     exiting: () => isDone,

@@ -23,7 +23,8 @@ export class Candidate {
     const archiveFinished = options.archive && sharedCell()
     const thread = startMemberThread({ ...options, isShared: true, archiveFinished })
     this.thread = thread
-    if (archiveFinished !== undefined) finishArchiveBeforeExit(thread, archiveFinished)
+    if (archiveFinished !== undefined)
+      finishArchiveBeforeExit(thread, archiveFinished, options.config.dataDir)
     let error: unknown
     thread.on('error', (thrown) => (error = thrown))
     this.#exited = new Promise((resolve) => thread.once('exit', (code) => resolve({ code, error })))

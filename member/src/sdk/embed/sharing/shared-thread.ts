@@ -12,6 +12,7 @@ import { Outbox } from '../outbox.ts'
 import { unpack } from '../port-codec.ts'
 import type { FromMember, ToMember } from '../port-messages.ts'
 import { serializeError } from '../serialized-error.ts'
+import { isArchiveLeft, untilArchiveHasHost } from './archive-exit.ts'
 import { Candidate, type ThreadExit } from './candidate.ts'
 import { GuestCalls, TICK_MS } from './guest-calls.ts'
 import { dialHost, HANDOVER_MS, Link } from './link.ts'
@@ -52,12 +53,18 @@ export class SharedThread extends EventEmitter {
     if (this.#isHost) return this.#candidate!.thread.postMessage(batch, [])
     for (const message of unpack<ToMember>(batch)) {
       if ('id' in message) this.#calls.send(message)
-      else if (message.type === 'stop') {
-        this.#isStopping = true
-        void this.#candidate?.stop()
-        this.#leave?.()
-      }
+      else if (message.type === 'stop') void this.#stop()
     }
+  }
+
+  async #stop(): Promise<void> {
+    const { archive, config } = this.#options
+    if (archive !== undefined && this.#hasStarted && isArchiveLeft(config.dataDir)) {
+      await untilArchiveHasHost(config.dataDir)
+    }
+    this.#isStopping = true
+    void this.#candidate?.stop()
+    this.#leave?.()
   }
 
   async #run(): Promise<void> {

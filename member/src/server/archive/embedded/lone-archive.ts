@@ -9,7 +9,7 @@ import type { ArchiveChoice } from '../../../config/archive-variables.ts'
 import type { MemberConfig } from '../../../config/config.ts'
 import type { Member } from '../../../store/node/member.ts'
 import { DiskFileSystem } from '../../../store/wal/disk.ts'
-import { SHARING_FOLDER } from '../../../store/wal/metadata.ts'
+import { ARCHIVE_LEFT_FILE, SHARING_FOLDER } from '../../../store/wal/metadata.ts'
 import { namesIn } from '../../../store/wal/snapshot-file.ts'
 import { hasMemberData, refuseEtcdData } from '../../boot/etcd-data.ts'
 import { ARCHIVE_INCOMPLETE, ARCHIVING_MS_MAX } from '../../discovery/leaving.ts'
@@ -24,7 +24,7 @@ import { type OpenedArchive, openArchive } from './open-archive.ts'
  * This file tells the next host that it need not withdraw an end mark. It counts only in a takeover,
  * which no crash of the machine precedes, so it needs no fsync.
  */
-const OPEN_NOTE = 'archive-open'
+const OPEN_NOTE = `${SHARING_FOLDER}/archive-open`
 /** The storage gets this long to take the rest of the log while another worker waits. */
 const HANDOVER_MS = 1200
 const LEFT_TO_WORKER =
@@ -47,7 +47,6 @@ export class LoneArchive {
   readonly #problems: ProblemLog
   readonly #fs = new DiskFileSystem()
   readonly #facts = { others: [], isEnding: false, awaitsBase: false, isLeftOpen: false }
-  readonly #noteFile: string
   #finished: Promise<boolean> | undefined
   #archiver: MemberArchiver | undefined
   #stage: ArchiveStage | undefined
@@ -63,9 +62,9 @@ export class LoneArchive {
     this.#opened = opened
     this.#options = options
     this.#problems = new ProblemLog({ clock: systemClock, warn: options.warn })
-    this.#noteFile = join(options.config.dataDir, SHARING_FOLDER, OPEN_NOTE)
-    this.#facts.isLeftOpen = options.isTakeover && existsSync(this.#noteFile)
-    if (!options.isTakeover) this.#noteOpen(false)
+    const note = join(options.config.dataDir, OPEN_NOTE)
+    this.#facts.isLeftOpen = options.isTakeover && existsSync(note)
+    if (!options.isTakeover) this.#setNote(OPEN_NOTE, false)
   }
 
   /** Resolves once the directory has data or may stay empty. Rejects if the signal aborts. */
@@ -102,7 +101,8 @@ export class LoneArchive {
       await removeRestoreNote(this.#fs, config.dataDir)
       this.#facts.awaitsBase = false
     }
-    if (this.#stage === 'open' && !this.#facts.isEnding) this.#noteOpen(true)
+    if (this.#stage === 'open' && !this.#facts.isEnding) this.#setNote(OPEN_NOTE, true)
+    this.#setNote(ARCHIVE_LEFT_FILE, false)
   }
 
   /**
@@ -117,7 +117,7 @@ export class LoneArchive {
 
   async #finish(archiver: MemberArchiver): Promise<boolean> {
     const wasOpen = this.#stage === 'open' || this.#facts.isLeftOpen
-    this.#noteOpen(false)
+    this.#setNote(OPEN_NOTE, false)
     this.#facts.isEnding = true
     const startMs = systemClock.monotonicMs()
     while (this.#stage !== 'ended' && systemClock.monotonicMs() - startMs < ARCHIVING_MS_MAX) {
@@ -126,7 +126,8 @@ export class LoneArchive {
         // A stopped archiver begins no end mark.
         this.#timer?.cancel()
         archiver.stop()
-        this.#noteOpen(wasOpen)
+        this.#setNote(OPEN_NOTE, wasOpen)
+        this.#setNote(ARCHIVE_LEFT_FILE, true)
         this.#problems.report('archiveLag/handover', LEFT_TO_WORKER)
         // This lets the warning reach the program before a signal ends it.
         await pause(systemTimers, TICK_MS / 2)
@@ -138,10 +139,11 @@ export class LoneArchive {
     return this.#stage === 'ended'
   }
 
-  #noteOpen(isOpen: boolean): void {
+  #setNote(name: string, isSet: boolean): void {
+    const file = join(this.#options.config.dataDir, name)
     try {
-      if (isOpen) writeFileSync(this.#noteFile, '', { mode: 0o600 })
-      else rmSync(this.#noteFile, { force: true })
+      if (isSet) writeFileSync(file, '', { mode: 0o600 })
+      else rmSync(file, { force: true })
     } catch (err) {
       this.#options.log.warn({ err }, "the archive's state cannot be noted for other workers")
     }
