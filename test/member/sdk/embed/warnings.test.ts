@@ -89,7 +89,7 @@ test('a recurring failure is reported again after ten minutes without it', () =>
 
 test("an error of the archiver has the archive's code", () => {
   const fields: object[] = []
-  const line = JSON.stringify({ level: 'error', msg: 'gap in the archive: files are lost' })
+  const line = JSON.stringify({ level: 'error', msg: 'files are lost', topic: 'archive' })
   warnOfLine(line, warningsTo({ warn: (one) => void fields.push(one) }))
   expect(fields).toEqual([{ code: 'RAFTBASE_ARCHIVE_PROBLEM' }])
 })

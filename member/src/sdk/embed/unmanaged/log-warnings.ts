@@ -10,7 +10,6 @@ import { withoutFlags } from '../setting-names.ts'
 
 const RENEW = `replace the certificate files (${DOCS_URL}/certificates.md)`
 const SEE_LOG = `pass a logger for details, and see ${DOCS_URL}/operations.md#when-something-is-wrong`
-const ABOUT_ARCHIVE = /\barchiv|^a base /
 
 const KNOWN = new Map<string, { readonly kind: WarningKind; readonly cure?: string }>([
   [
@@ -28,6 +27,7 @@ interface Line {
   readonly level: string
   readonly msg: string
   readonly cure?: string
+  readonly topic?: string | undefined
   readonly err?: { readonly message?: string }
   readonly problem?: string
   readonly weaknesses?: readonly string[]
@@ -42,8 +42,9 @@ export function warnOfLine(line: string, warn: Warn): void {
     err,
     problem,
     weaknesses,
+    topic,
   } = JSON.parse(line) as Line
-  const kind = kindOf(level, msg, cure)
+  const kind = kindOf({ level, msg, topic }, cure)
   // state-warnings.ts reports open writes in a program's terms.
   if (msg === LOG_EVENTS.openWrites || kind === 'notice') return
   const detail = err?.message ?? problem ?? weaknesses?.join('; ')
@@ -55,13 +56,13 @@ export function warnOfLine(line: string, warn: Warn): void {
 export function logLine(logger: MemberLogger, line: string): void {
   const { level, msg, ...fields } = JSON.parse(line) as Line
   if (level === 'debug' || level === 'info') return logger[level](fields, msg)
-  const code = WARNING_CODES[kindOf(level, msg, fields.cure)]
+  const code = WARNING_CODES[kindOf({ ...fields, level, msg }, fields.cure)]
   logger[level === 'warn' ? 'warn' : 'error']({ code, ...fields }, msg)
 }
 
-function kindOf(level: string, msg: string, cure: string | undefined): WarningKind {
+function kindOf({ level, msg, topic }: Line, cure: string | undefined): WarningKind {
   if (msg === LOG_EVENTS.openWrites) return 'unprotectedPort'
   const isHandled = level === 'warn' && cure === undefined
-  const problem = ABOUT_ARCHIVE.test(msg) ? 'archive' : 'memberProblem'
+  const problem = topic === 'archive' ? 'archive' : 'memberProblem'
   return KNOWN.get(msg)?.kind ?? (isHandled ? 'notice' : problem)
 }

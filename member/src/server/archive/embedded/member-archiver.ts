@@ -120,7 +120,7 @@ export class MemberArchiver {
       (one) => isServing(one) && (one.archiving?.stage ?? 'open') === 'open',
     )
     const isOverdue = nowMs - (this.#waitingSinceMs ?? nowMs) >= START_MS_MAX
-    return isOpen || isLeftOpen || this.hasBase || isOverdue ? 'open' : stage
+    return isLeftOpen || isOpen || this.hasBase || isOverdue ? 'open' : stage
   }
 
   #isTurn({ others }: ArchivingFacts, nowMs: number): boolean {
@@ -140,9 +140,11 @@ export class MemberArchiver {
   async #archive(): Promise<void> {
     const { log, clock } = this.#options
     const source = new LocalSource(this.#member)
+    // This field gives a line the archive's warning code.
+    const topic = 'archive'
     // `problems` reports what has a remedy, but only once it has lasted.
     const atLevel = (level: 'info' | 'warn' | 'error') => (fields: object, message?: string) =>
-      log['cure' in fields && 'detail' in fields ? 'info' : level](fields, message)
+      log['cure' in fields && 'detail' in fields ? 'info' : level]({ ...fields, topic }, message)
     const quieter = { info: atLevel('info'), warn: atLevel('warn'), error: atLevel('error') }
     const own = { source, log: quieter, failsFast: false, isContinuable: true }
     this.#archiver = new Archiver({ ...this.#options, ...own })
@@ -150,7 +152,7 @@ export class MemberArchiver {
     try {
       await this.#archiver.run()
     } catch (err) {
-      log.error({ err }, 'the archiver has failed, and starts again')
+      log.error({ err, topic }, 'the archiver has failed, and starts again')
       this.#restartAtMs = clock.monotonicMs() + RESTART_MS
     }
     this.#hasBegunEndMark = this.hasBegunEndMark
