@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { runCommand } from '../../support/command.ts'
 import { RELEASES } from '../../support/released.ts'
 
-const version = '0.5.0'
+const version = '0.6.0'
 
 export const PREVIOUS = {
   version,
