@@ -8,6 +8,7 @@ import { suggest } from '../../lib/config/suggest.ts'
 import { collectBeforeExit } from '../../lib/process/exit-collection.ts'
 import { VERSION } from '../src/version.ts'
 import type { Advice, Command } from './command.ts'
+import { ARCHIVE } from './commands/archive.ts'
 import { BACKUP } from './commands/backup.ts'
 import { COMPACT } from './commands/compact.ts'
 import { CONSOLE } from './commands/console.ts'
@@ -37,6 +38,7 @@ export const COMMANDS: readonly Command[] = [
   TRANSFER_LEADER,
   COMPACT,
   BACKUP,
+  ARCHIVE,
   RESTORE,
   RECOVER,
   REPORT,

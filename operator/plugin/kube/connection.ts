@@ -60,13 +60,18 @@ export async function connect(flags: Flags, timeoutMs: number): Promise<Connecti
     // kubectl trusts the system's CAs. Node.js can be told to do so since 24.5.
     tls.setDefaultCACertificates?.([...tls.getCACertificates(), ...tls.getCACertificates('system')])
   }
-  const passed = KUBECTL_FLAGS.filter(({ name }) => name !== 'request-timeout').flatMap(
-    ({ name }) => flags.all(name).map((value) => `--${name}=${value}`),
-  )
+  const passed = connectionFlags(flags)
   const access = isOidc(target.user) ? withOidcRefresh(opened, passed, timeoutMs) : opened
   const namespace = flags.text('namespace') ?? access.namespace ?? 'default'
   const named = passed.filter((flag) => /^--(context|kubeconfig|cluster)=/.test(flag))
   return { access, namespace, where: [`-n ${namespace}`, ...named].join(' ') }
+}
+
+/** With these flags, kubectl reaches the same API server as the same user. */
+export function connectionFlags(flags: Flags): string[] {
+  return KUBECTL_FLAGS.filter(({ name }) => name !== 'request-timeout').flatMap(({ name }) =>
+    flags.all(name).map((value) => `--${name}=${value}`),
+  )
 }
 
 function targetOf(flags: Flags): Target {

@@ -126,6 +126,9 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     const after = (await archiveIs(earlier, 'Archiving')).status?.archive
     expect(after?.url).toBe(before?.url)
     expect(after?.timeline).not.toBe(before?.timeline)
+    await plugin.must(`archive earlier ${IN} --hand-over ${after?.timeline}`)
+    expect(await plugin.must(`archive earlier ${IN}`)).toContain(before?.timeline)
+    expect(await plugin.must(`archive earlier ${IN} --backups`)).toMatch(/earlier-.*\.snap/)
     const get = ['exec', 'deployment/earlier-archive', IN, '--', 'raftbase', 'get', '/orders/1']
     expect(await kubectl(get)).toContain('paid')
     expect(await kubectl(['get', 'deployments', IN, '-o', 'name'])).not.toContain('demo-archive')

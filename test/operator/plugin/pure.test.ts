@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { adviceIn } from '../../../operator/plugin/build.ts'
+import { archiverArguments } from '../../../operator/plugin/commands/archive.ts'
 import { parseArguments } from '../../../operator/plugin/flags.ts'
 import { COMMANDS } from '../../../operator/plugin/main.ts'
 import { redacted, redactedText } from '../../../operator/plugin/report/redact.ts'
@@ -49,6 +50,40 @@ function clusterWith(conditions: string, status: object = {}, spec: object = {})
 function flagsOf(command: string, args: string) {
   return parseArguments(args.split(' '), COMMANDS.find(({ name }) => name === command)!.flags).flags
 }
+
+describe('archive', () => {
+  const s3 = {
+    bucket: 'b',
+    prefix: 'p',
+    encryption: 'AES256',
+    credentialsSecretRef: { name: 's3' },
+  }
+  const cluster = clusterWith(
+    '',
+    {},
+    { backup: { s3, archive: { encryptionKeySecretRef: { name: 'key' } } } },
+  )
+
+  test.each([
+    ['demo', /^archive status s3:..b.p.prod.demo.archive .*--encryption-key-file=\S+$/],
+    ['--backups', /^backup list s3:..b.p.prod.demo (?!.*encryption)/],
+    [
+      '--hand-over 01-1',
+      /^archive hand-over .*-key-file=\S+ --s3-encryption=AES256 --timeline=01-1$/,
+    ],
+  ])('%s passes the location with the flags that its command accepts', (args, expected) => {
+    expect(archiverArguments(cluster, flagsOf('archive', args)).join(' ')).toMatch(expected)
+  })
+
+  test('two actions at once are refused, and so is a cluster without an archive', () => {
+    expect(() =>
+      archiverArguments(cluster, flagsOf('archive', '--backups --hand-over 01-1')),
+    ).toThrow('not both')
+    expect(() => archiverArguments(clusterWith(''), flagsOf('archive', 'demo'))).toThrow(
+      'set spec.backup.archive',
+    )
+  })
+})
 
 describe('flags', () => {
   test('a switch accepts only true or false', () => {
