@@ -3,17 +3,18 @@
 
 import dns from 'node:dns'
 import type { LookupFunction } from 'node:net'
+import { sharedLookup } from '../../../lib/net/shared-lookup.ts'
 
 const REMEMBERED_MAX = 256
-/** Beyond this many, the oldest waiters for a lookup belong to connections that have timed out. */
-const WAITERS_MAX = 256
-
-type Answer = (error: Error | null, found: dns.LookupAddress[]) => void
 
 export class AddressOrder {
   /** The most recent attempt is last. A counter would not do, because resolvers rotate too. */
   #tried: readonly string[] = []
-  readonly #waiting = new Map<string, Answer[]>()
+  /** Retries share a pending lookup, and a slow name does not hold up the others. */
+  readonly #lookup = sharedLookup(
+    (host, options, done) => dns.lookup(host, options, done),
+    Infinity,
+  )
 
   tried(address: string, port: number): void {
     const target = `${address} ${port}`
@@ -24,21 +25,9 @@ export class AddressOrder {
   lookupFor(port: number): LookupFunction {
     const rank = ({ address }: dns.LookupAddress) => this.#tried.indexOf(`${address} ${port}`)
     return (host, options, done) => {
-      this.#lookUp(host, options, (error, found) => {
-        done(error, error === null ? found.toSorted((a, b) => rank(a) - rank(b)) : [])
+      this.#lookup(host, { ...options, all: true }, (error, found) => {
+        done(error, Array.isArray(found) ? found.toSorted((a, b) => rank(a) - rank(b)) : [])
       })
     }
-  }
-
-  /** Retries share a pending lookup, so that a slow name takes only one of the process's two. */
-  #lookUp(host: string, options: dns.LookupOptions, answer: Answer): void {
-    const earlier = this.#waiting.get(host) ?? []
-    this.#waiting.set(host, [...earlier, answer].slice(-WAITERS_MAX))
-    if (earlier.length > 0) return
-    dns.lookup(host, { ...options, all: true }, (error, found) => {
-      const waiters = this.#waiting.get(host) ?? []
-      this.#waiting.delete(host)
-      for (const waiter of waiters) waiter(error, found)
-    })
   }
 }

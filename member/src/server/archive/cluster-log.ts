@@ -22,7 +22,7 @@ import { BackupFailure } from '../backup/failure.ts'
 import type { LogPage, LogRequest } from '../../store/node/log-page.ts'
 import type { ClusterAccess, Failed } from '../../client/rest-client/cluster-client.ts'
 import { MemberClient, ProblemError } from '../../client/rest-client/member-client.ts'
-import { sharedLookup } from '../../store/transport/socket.ts'
+import { sharedLookup } from '../../../../lib/net/shared-lookup.ts'
 import { fetchPage, HEAD_ONLY, type PageCall, whyNoPage } from './member-log.ts'
 import type { ArchiveSource, BaseOffer, ManagedRun } from './ports.ts'
 

@@ -1,7 +1,7 @@
 // Parses the location of a backup: an object in S3, a file, or a URL. This module does no I/O. A
 // URL may contain a secret, so no error quotes it.
 
-import { type Parsed, unwrap } from '../../../../lib/config/typed-text.ts'
+import { type Parsed, refused, unwrap } from '../../../../lib/config/typed-text.ts'
 import { parsePath } from '../../config/setting-values.ts'
 
 export const LOCATION_VARIABLE = 'RAFTBASE_BACKUP_LOCATION'
@@ -146,8 +146,4 @@ function parseObject(text: string): Parsed<S3Location> {
 /** Formats a URL without its user, password and query, which may be secrets. */
 export function showUrl(url: URL): string {
   return `${url.origin}${url.pathname}`.slice(0, DISPLAY_URL_LENGTH_MAX)
-}
-
-function refused(reason: string): Parsed<never> {
-  return { ok: false, reason }
 }

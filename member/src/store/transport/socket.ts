@@ -1,7 +1,6 @@
 // Listens, connects and sends HTTP/1.1 requests. Only this file and the injected tls.ts give the
 // transport access to the network.
 
-import { type LookupAddress, type LookupOptions, lookup } from 'node:dns'
 import {
   request,
   type ClientRequest,
@@ -13,10 +12,14 @@ import {
 } from 'node:http'
 import { type LookupFunction, type Socket, type TcpNetConnectOpts, connect } from 'node:net'
 import { isMainThread } from 'node:worker_threads'
+import { type Lookup, sharedLookup } from '../../../../lib/net/shared-lookup.ts'
 import type { CertificateRefusal } from '../../../../lib/tls/validation.ts'
 import { Listener, type ListenerOptions } from '../../net/listener/listener.ts'
 import type { SecureServer, SecureServerOptions } from '../../net/tls/secure-server.ts'
 import { AddressOrder } from './address-order.ts'
+
+/** libuv runs this many lookups at once, for all threads of a process together. */
+const PROCESS_LOOKUPS_MAX = 2
 
 export { createServer } from 'node:http'
 export type { ClientRequest, IncomingHttpHeaders, IncomingMessage, Server, ServerResponse, Socket }
@@ -129,61 +132,3 @@ export function requestOn(
 
 /** Limits the headers of a request or response. The initial cluster is the largest of them. */
 export const HEADER_BYTES_MAX = 16 * 1024
-
-/** Limits the dials that wait for one lookup. */
-const LOOKUP_CALLBACKS_MAX = 16
-
-type LookupCallback = Parameters<LookupFunction>[2]
-
-/** libuv runs this many lookups at once, for all threads of a process together. */
-const PROCESS_LOOKUPS_MAX = 2
-
-/** The system's DNS lookup, or a test's replacement. */
-export type Lookup = (
-  hostname: string,
-  options: LookupOptions,
-  callback: (
-    error: NodeJS.ErrnoException | null,
-    address: string | LookupAddress[],
-    family?: number,
-  ) => void,
-) => void
-
-/**
- * Limits DNS lookups to one per name and `runningMax` in total. An unresponsive name server blocks a
- * lookup for seconds, so the default leaves one of libuv's two to the program. The queue is bounded
- * by the number of names.
- */
-export function sharedLookup(lookupOne: Lookup = lookup, runningMax = 1): LookupFunction {
-  const waiting = new Map<string, LookupCallback[]>()
-  const queue: (() => void)[] = []
-  let running = 0
-  const runNext = (): void => {
-    if (running >= runningMax) return
-    const run = queue.shift()
-    if (run === undefined) return
-    running++
-    run()
-  }
-  return (hostname: string, options: LookupOptions, callback: LookupCallback) => {
-    const key = `${hostname} ${options.family ?? 0} ${options.all === true}`
-    const callbacks = waiting.get(key)
-    if (callbacks !== undefined) {
-      // The oldest callbacks belong to dials that have timed out.
-      if (callbacks.length >= LOOKUP_CALLBACKS_MAX) callbacks.shift()
-      callbacks.push(callback)
-      return
-    }
-    waiting.set(key, [callback])
-    queue.push(() => {
-      lookupOne(hostname, options, (error, address, family) => {
-        running--
-        const answered = waiting.get(key) ?? []
-        waiting.delete(key)
-        runNext()
-        for (const answer of answered) answer(error, address, family)
-      })
-    })
-    runNext()
-  }
-}

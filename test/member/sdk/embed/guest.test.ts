@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { AddressOrder } from '../../../../member/src/client/address-order.ts'
 import { signalBlocker } from '../../../../member/src/sdk/embed/process/launchers.ts'
-import { sharedLookup } from '../../../../member/src/store/transport/socket.ts'
+import { sharedLookup } from '../../../../lib/net/shared-lookup.ts'
 
 test('one module of the library listens to the process or ends it, and none constructs a thread', () => {
   const cwd = join(import.meta.dirname, '../../../../member/src')

@@ -4,7 +4,8 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { AddressOrder } from '../../../../member/src/store/transport/address-order.ts'
-import { type Lookup, tcpNetwork } from '../../../../member/src/store/transport/socket.ts'
+import type { Lookup } from '../../../../lib/net/shared-lookup.ts'
+import { tcpNetwork } from '../../../../member/src/store/transport/socket.ts'
 
 const A = { address: '2001:db8::1', family: 6 }
 const B = { address: '192.0.2.1', family: 4 }

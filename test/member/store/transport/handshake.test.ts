@@ -10,7 +10,7 @@ import {
   welcomeFields,
 } from '../../../../member/src/store/transport/handshake.ts'
 import type { PeerIdentity } from '../../../../member/src/store/transport/options.ts'
-import { type Lookup, sharedLookup } from '../../../../member/src/store/transport/socket.ts'
+import { type Lookup, sharedLookup } from '../../../../lib/net/shared-lookup.ts'
 import { identityOf } from './raw-peer.ts'
 
 const SELF = identityOf(1)

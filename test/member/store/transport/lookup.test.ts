@@ -1,7 +1,7 @@
 // DNS lookups use threads that the disk also needs. These tests cover their limit and sharing.
 
 import { expect, test } from 'vitest'
-import { type Lookup, sharedLookup } from '../../../../member/src/store/transport/socket.ts'
+import { type Lookup, sharedLookup } from '../../../../lib/net/shared-lookup.ts'
 
 function harness() {
   const asked: { readonly name: string; readonly answer: (address: string) => void }[] = []
@@ -41,7 +41,7 @@ test('concurrent lookups of a name are shared, and a later one is new', () => {
 
 test('the oldest waiters for an unresolved name are dropped', () => {
   const { asked, answers, ask } = harness()
-  for (let i = 0; i < 40; i++) ask('a')
+  for (let i = 0; i < 400; i++) ask('a')
   asked[0]!.answer('10.0.0.1')
-  expect(answers).toHaveLength(16)
+  expect(answers).toHaveLength(256)
 })
