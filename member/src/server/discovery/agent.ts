@@ -639,7 +639,11 @@ export class Agent {
     // After a restart, the other first voters may have been serving for a long time.
     if (!this.#isNew && this.clusterReports.some(({ memberId }) => memberId !== undefined)) return
     const { cluster } = this.#report
-    const message = `created the new, empty cluster ${cluster}, because no instance had one. That is right at the first start. Otherwise the data directory was not kept: RAFTBASE_CREATE=never makes instances wait for their data instead`
+    const remedy =
+      this.#options.archive === undefined
+        ? 'the data directory was not kept: mount a volume there, and set RAFTBASE_ARCHIVE'
+        : 'correct RAFTBASE_ARCHIVE, which names an empty archive'
+    const message = `created the new, empty cluster ${cluster}, because no instance had one. That is right at the first start. Otherwise ${remedy}`
     this.#problems.report('newCluster', message)
   }
 

@@ -39,7 +39,7 @@ const LEFT_TO_WORKER =
 /** A stop that takes longer than this says why. */
 const LINGERING_MS = 3000
 const NEW_STORE =
-  'created a new, empty store, because this instance has no data and its archive is empty. That is right at the first start. Otherwise correct RAFTBASE_ARCHIVE: RAFTBASE_CREATE=never makes an instance wait for its data instead'
+  'created a new, empty store, because this instance has no data and its archive is empty. That is right at the first start. Otherwise correct RAFTBASE_ARCHIVE'
 
 interface LoneOptions {
   readonly config: MemberConfig
