@@ -58,23 +58,25 @@ test.runIf(process.platform === 'linux')(
   },
 )
 
-test('instances form a cluster with those of 0.5.0, replace them, and are rolled back [nightly]', async () => {
-  const release = await checkOutRelease('0.5.0')
-  if (release === undefined) return
-  onTestFinished(() => release.remove())
-  const platform = new Platform()
-  platform.secret = 'your-super-secret-key-change-in-production'
-  const earlier = { library: release.library }
-  await platform.start([earlier, earlier, {}])
-  for (const options of [{}, earlier]) {
-    for (const old of await platform.voters()) {
-      await platform.start([options])
-      await platform.stop([old])
+test.for(['0.5.0', '0.6.0'] as const)(
+  'instances form a cluster with those of %s, replace them, and are rolled back [nightly]',
+  async (version, { skip }) => {
+    const release = (await checkOutRelease(version)) ?? skip()
+    onTestFinished(() => release.remove())
+    const platform = new Platform()
+    platform.secret = 'your-super-secret-key-change-in-production'
+    const earlier = { library: release.library }
+    await platform.start([earlier, earlier, {}])
+    for (const options of [{}, earlier]) {
+      for (const old of await platform.voters()) {
+        await platform.start([options])
+        await platform.stop([old])
+      }
     }
-  }
-  expect(await platform.voters()).toEqual(platform.running)
-  await platform.expectNothingNoticed()
-})
+    expect(await platform.voters()).toEqual(platform.running)
+    await platform.expectNothingNoticed()
+  },
+)
 
 test('of five instances three vote, and seats are refilled after a crash and a scale-down [nightly]', async () => {
   const platform = new Platform()
