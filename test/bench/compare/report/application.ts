@@ -47,9 +47,6 @@ const METHOD = `* **Programs.** Values have 200 B, and there are 10,000 keys. Me
   embedded member. A call ends when all subscribers have its message.
 * **Mirror.** One loop reads all keys from [a mirror](../library/mirrors.md), node-redis' filled cache or a \`Map\`, and then yields to the event
   loop. Plain Redis gets 64 reads in flight. None of these reads is linearizable, and nothing is written meanwhile.
-* **Jobs.** One program has 64 calls of \`add\` in flight, and 3 workers with a concurrency of 32 that do nothing but complete and
-  remove the jobs. At most 1,024 jobs are unfinished, and a run ends with its last one. On durable Redis, each script counts as a
-  write. PostgreSQL is one server with its defaults, so it fsyncs but does not replicate.
 * **Runs.** The sides run in one order and then in the reverse order. Each such round counts as a pair.
 * **Checks.** Every read, response and message is compared with what it must be, and a sample of the writes is read back. Counters
   and rate limits must be exact, every \`WAITAOF\` must report both fsyncs, and all members must end with the same hash.
@@ -110,8 +107,11 @@ export function cpuTable(measured: readonly Measured[]): string {
   return markdownTable(['µs of CPU per call: event loop / all processes', ...TITLES], body)
 }
 
+/** Nobody deploys a queue in one program, so `app-jobs` serves only for tuning. */
+const PUBLISHED = APPLICATION_MEASURES.filter(({ name }) => name !== 'app-jobs')
+
 export function applicationSection(all: readonly Measured[]): string {
-  const measured = all.filter(({ measure }) => APPLICATION_MEASURES.includes(measure))
+  const measured = all.filter(({ measure }) => PUBLISHED.includes(measure))
   const results = measured.map(({ result }) => result)
   return `## The library beside Redis
 
@@ -127,8 +127,8 @@ ${instancesSection(all.find(({ measure }) => measure === INSTANCES)?.result)}
 ### A client or an embedded member
 
 Here the cluster has fixed members and no TLS. One program keeps 64 calls in flight, and connects to a follower or embeds one.
-The ratios are against durable Redis unless they say otherwise. One program flatters a queue, so plan BullMQ by
-[several workers with discovery](measurements.md#bullmq-with-several-workers).
+The ratios are against durable Redis unless they say otherwise. BullMQ is measured with
+[several workers and discovery](measurements.md#bullmq-with-several-workers).
 
 ${rateTable(measured)}
 
@@ -137,7 +137,7 @@ ${cpuTable(measured)}
 The first figure is the time that a call takes from the program's own event loop. The second includes its other threads and all
 servers, but not the sender of the HTTP requests or the processes that Redis forks to rewrite its log.
 
-${conditions(results, APPLICATION_MEASURES)}
+${conditions(results, PUBLISHED)}
 
 ### Why Redis is often ahead
 

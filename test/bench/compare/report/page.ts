@@ -73,7 +73,8 @@ without any, raftbase is measured alone. \`TMPDIR\` must be on a disk. Allow 24 
 largest store.
 
 The \`app\` measures need only \`redis-server\` 7.2 or later, on the PATH or in \`REDIS_SERVER\`. conda-forge has a package of that
-name. Without it, the library is measured alone. \`app-jobs\` also uses \`postgres\` if it is on the PATH or in \`POSTGRES\`.
+name. Without it, the library is measured alone. \`app-jobs\` runs BullMQ in one program, which flatters raftbase, so this page omits
+its result. It also runs one PostgreSQL server if \`postgres\` is on the PATH or in \`POSTGRES\`.
 \`PREVIOUS\` is optional, and names the previous release: an installed package, or a checkout after \`make bundle\`.
 
 \`make bench-parts\` measures the codecs, HTTP/2, the key space, a large store and the archive,
