@@ -62,6 +62,7 @@ jobs:
       - run: node member.mjs 2410{1..3}
       - run: node cluster.mjs 2420{1..9}
       - run: node shared.mjs 2430{1..3}
+      - run: node archive.mjs 24401
 
   arm64:
     runs-on: ubuntu-24.04-arm

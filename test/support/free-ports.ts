@@ -11,7 +11,7 @@ const PORT_RANGES = 8
 const OWN_RANGE = Number(process.env['VITEST_POOL_ID'] ?? 0) % PORT_RANGES
 
 /** `raftbase dev` uses up to ten ports from each of these, plus its offset. */
-const DEV_PORTS = [2379, 3000, 8080]
+export const DEV_PORTS = [2379, 3000, 8080]
 const DEV_PORT_COUNT = 10
 /**
  * The offsets from 6100 to 6650 keep the three groups apart from each other, below PORT_MIN, and

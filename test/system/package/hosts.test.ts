@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../../support/eventually.ts'
+import { DEV_PORTS, freePortOffset } from '../../support/free-ports.ts'
 import {
   MARK_EXTERNAL,
   portsFor,
@@ -23,6 +24,14 @@ test('under node --watch, a member serves, and accepts only the right password',
   const watcher = project.start(['node', '--watch', 'member.mjs', ...(await portsFor(1))])
   await eventually(() => /(Completed|Failed) running/.test(watcher.output))
   expect(watcher.output).toContain('served\n')
+})
+
+test('the smoke test of discovery and the archive passes', async () => {
+  const basePort = String(DEV_PORTS[0]! + (await freePortOffset()))
+  expect(await project.run(['node', 'archive.mjs', basePort])).toEqual({
+    status: 0,
+    output: expect.stringContaining('served\n'),
+  })
 })
 
 test('a preload runs in the program only, and stays in its NODE_OPTIONS', async () => {

@@ -1,4 +1,4 @@
-// The programs in this folder take three ports for each member as their arguments.
+// The programs that import this take three ports for each member as their arguments.
 
 const ports = process.argv.slice(2)
 const address = (index) => `127.0.0.1:${ports[index]}`
