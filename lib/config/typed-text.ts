@@ -3,8 +3,7 @@
 // meaning is unambiguous, and is otherwise rejected with advice on what to write.
 
 export type Parsed<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly reason: string }
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly reason: string }
 
 const CLOSING_QUOTES: Readonly<Record<string, string>> = {
   '"': '"',

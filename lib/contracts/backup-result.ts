@@ -161,12 +161,7 @@ export interface BackupFailed {
 }
 
 export type BackupMessage =
-  | BackupTaken
-  | BackupVerified
-  | BackupDeleted
-  | BackupRestored
-  | RestoreSkipped
-  | BackupFailed
+  BackupTaken | BackupVerified | BackupDeleted | BackupRestored | RestoreSkipped | BackupFailed
 
 export interface BackupProgress {
   readonly phase:

@@ -134,6 +134,7 @@ function unblockedStandardError(): number {
   if (isatty(STDERR_FD)) return unblockedTerminal()
   // Node.js makes a pipe or socket non-blocking when the stream is first accessed. A file never
   // waits for a reader.
+  // oxlint-disable-next-line typescript/no-meaningless-void-operator -- The getter has an effect.
   void process.stderr
   return STDERR_FD
 }

@@ -7,13 +7,7 @@ export const EXIT_UNHEALTHY = 3
 
 /** `unreachable` means that the request was not sent, and `broken` that it may have arrived. */
 type FailureKind =
-  | 'usage'
-  | 'forbidden'
-  | 'notFound'
-  | 'unreachable'
-  | 'broken'
-  | 'conflict'
-  | 'refused'
+  'usage' | 'forbidden' | 'notFound' | 'unreachable' | 'broken' | 'conflict' | 'refused'
 
 export class Failure extends Error {
   readonly kind: FailureKind

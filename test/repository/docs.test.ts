@@ -44,6 +44,7 @@ const REGISTRARS: readonly ((registry: Registry) => void)[] = [
   },
   (registry) => void registerCallMetrics(registry, systemClock),
   (registry) => registerInstanceMetrics(registry, unread),
+  // oxlint-disable-next-line typescript/no-meaningless-void-operator -- The object registers itself.
   (registry) => void new Traffic(registry),
   (registry) => void registerProbeMetrics(registry),
   (registry) => registerBudgetMetrics(registry, new ByteBudget()),

@@ -59,7 +59,9 @@ export class TestArchive {
     const [port] = await freePorts(1)
     const args = [this.location, endpointsOf(cluster), ...this.#flags, ...flags]
     const archiver = new ArchiverProcess(`127.0.0.1:${port}`, args)
-    onTestFinished(async () => void (await archiver.kill()))
+    onTestFinished(async () => {
+      await archiver.kill()
+    })
     return archiver
   }
 

@@ -40,12 +40,7 @@ export function keyCalls({
 
 /** A program makes these calls once, to start something or to change the membership. */
 type Rare =
-  | 'watchInstances'
-  | 'schedule'
-  | 'partitions'
-  | 'machine'
-  | 'removeMember'
-  | 'transferLeadership'
+  'watchInstances' | 'schedule' | 'partitions' | 'machine' | 'removeMember' | 'transferLeadership'
 
 function clusterCalls(
   cluster: Cluster,

@@ -9,8 +9,7 @@ import { MEMBER_SETTINGS, type MemberSettingName, SETTING_ROWS } from './setting
 type ScalarRow = Extract<(typeof MEMBER_SETTINGS)[number], { readonly parse: unknown }>
 
 type ValueOf<Row extends ScalarRow> =
-  | Row['defaultValue']
-  | Extract<ReturnType<Row['parse']>, { readonly ok: true }>['value']
+  Row['defaultValue'] | Extract<ReturnType<Row['parse']>, { readonly ok: true }>['value']
 
 type FieldName<Row, Path extends string> = Row extends { readonly field: `${Path}.${infer Name}` }
   ? Exclude<Name, `${string}.${string}`>

@@ -10,12 +10,7 @@ import { jsonText } from './json-value.ts'
 import { defineValue } from './value-fields.ts'
 
 export type Json =
-  | string
-  | number
-  | boolean
-  | null
-  | readonly Json[]
-  | { readonly [name: string]: Json | undefined }
+  string | number | boolean | null | readonly Json[] | { readonly [name: string]: Json | undefined }
 
 export type Key = string | Uint8Array
 

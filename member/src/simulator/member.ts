@@ -235,6 +235,7 @@ export class SimMember {
 
   /** Replaces the disk with a blank one. The member must be down. */
   wipe(): void {
+    // oxlint-disable-next-line typescript/no-meaningless-void-operator -- The getter has an effect.
     void this.hasTakenPart
     this.disk.exchange()
     this.diskNumber++
@@ -252,6 +253,7 @@ export class SimMember {
 
   /** Deletes one file of the data directory and returns its path. The member must be down. */
   loseFile(number: number): string | undefined {
+    // oxlint-disable-next-line typescript/no-meaningless-void-operator -- The getter has an effect.
     void this.hasTakenPart
     const paths = this.disk.files().filter((path) => !path.endsWith('LOCK'))
     const path = paths[number % Math.max(1, paths.length)]

@@ -16,12 +16,7 @@ import { counted, spanOf } from '../output.ts'
  * status.
  */
 export type OverallHealth =
-  | 'Well'
-  | 'Busy'
-  | 'Hibernated'
-  | 'NeedsAttention'
-  | 'NotServing'
-  | 'Unknown'
+  'Well' | 'Busy' | 'Hibernated' | 'NeedsAttention' | 'NotServing' | 'Unknown'
 
 export interface Finding {
   readonly reason: string

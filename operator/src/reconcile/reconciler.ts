@@ -541,8 +541,7 @@ interface ReconcileState {
 const MONITORS: ReadonlySet<ResourceType> = new Set([POD_MONITORS, PROMETHEUS_RULES])
 
 type UsersAction =
-  | UserSecretAction
-  | (AuthAction & { readonly change: { readonly type: 'changeUsers' } })
+  UserSecretAction | (AuthAction & { readonly change: { readonly type: 'changeUsers' } })
 
 function isForUsers(action: Action): action is UsersAction {
   if (action.type === 'changeAuth') return action.change.type === 'changeUsers'

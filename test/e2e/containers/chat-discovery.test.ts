@@ -67,7 +67,9 @@ async function deployChat(disks: keyof typeof DISKS) {
   return { compose, containers, scale, remove, checks }
 }
 
-beforeAll(async () => void (await run('make', ['-C', '../..', 'example-image', 'EXAMPLE=chat'])))
+beforeAll(async () => {
+  await run('make', ['-C', '../..', 'example-image', 'EXAMPLE=chat'])
+})
 
 const kinds = IS_NIGHTLY
   ? (Object.keys(DISKS) as (keyof typeof DISKS)[])

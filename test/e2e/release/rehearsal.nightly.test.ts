@@ -89,7 +89,9 @@ async function createKindCluster(): Promise<void> {
   const name = `raftbase-release-${process.pid}`
   const node = `${name}-control-plane`
   const config = { kind: 'Cluster', apiVersion: 'kind.x-k8s.io/v1alpha4', networking: SUBNETS }
-  cleanup.defer(async () => void (await shell(`kind delete cluster --name ${name}`)))
+  cleanup.defer(async () => {
+    await shell(`kind delete cluster --name ${name}`)
+  })
   await shell(
     `kind create cluster --name ${name} --wait 3m --image "\${E2E_KIND_IMAGE:-}" --config - <<<'${JSON.stringify(config)}'`,
   )
@@ -211,7 +213,9 @@ describe.runIf(hasPrograms('a release', ...TOOLS))('a published release', () => 
     const container = await shell(
       `docker run --detach --network none ${REGISTRY}/member:${VERSION} -name n1`,
     )
-    cleanup.defer(async () => void (await shell(`docker rm --force --volumes ${container}`)))
+    cleanup.defer(async () => {
+      await shell(`docker rm --force --volumes ${container}`)
+    })
     const error = await shell(`pid=$(docker inspect --format '{{.State.Pid}}' ${container})
       nsenter --net --target=$pid curl -sS --retry 6 --retry-connrefused 127.0.0.1:8080/v1/kv/missing`)
     expect(error).toContain(`"${DOCS}/errors.md#`)

@@ -38,7 +38,9 @@ function setUp(member = new ApplyingMember()) {
       listener.opened?.(send)
       return {
         flow: () => expect.unreachable('a shared call was paused'),
-        cancel: () => void (calls.delete(listener) && handler.closed()),
+        cancel: () => {
+          if (calls.delete(listener)) handler.closed()
+        },
         maybeRenewToken: (refusal) => refusal === 'old token',
       }
     },

@@ -132,7 +132,11 @@ test('without batches, equal increments of a key share a round trip', async () =
   const program = new Program(new ApplyingMember({ level: 3 }))
   let sentCount = 0
   program.intercept = (method, send) =>
-    method === 'Increment' ? new Promise(() => void sentCount++) : send()
+    method === 'Increment'
+      ? new Promise(() => {
+          sentCount++
+        })
+      : send()
   for (let i = 0; i < 50; i++) void program.cluster.kv.increment('a')
   await setImmediate()
   expect(sentCount).toBe(50)

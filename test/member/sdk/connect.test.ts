@@ -28,7 +28,9 @@ async function increment({ kv }: ConnectedCluster, doubts: unknown[]): Promise<v
 test('a connected program reads, writes, watches and holds a lock while each member restarts', async () => {
   const settings = await settingsOf(3)
   const members = await Promise.all(settings.map((one) => startMember(one)))
-  onTestFinished(async () => void (await Promise.all(members.map((member) => member.close()))))
+  onTestFinished(async () => {
+    await Promise.all(members.map((member) => member.close()))
+  })
   const cluster = connected(settings.map(({ clientUrl }) => String(clientUrl)))
   await cluster.kv.put('count', 0)
   const aborter = new AbortController()

@@ -52,7 +52,9 @@ export class Program {
           return { flow() {}, cancel() {} }
         }
         const call = port().listen(path, request, {
-          message: (bytes) => void (this.messagesLeft-- > 0 && listener.message(bytes)),
+          message: (bytes) => {
+            if (this.messagesLeft-- > 0) listener.message(bytes)
+          },
           ended: (ending) => listener.ended(ending),
         })
         this.#watches.set(listener, () => call.cancel())

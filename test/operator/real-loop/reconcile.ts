@@ -387,7 +387,9 @@ export function reconcileCases(started: () => ApiServer): void {
     await server.must('POST', WEBHOOKS, { body: DEAD_WEBHOOK })
     const webhook = `${WEBHOOKS}/${DEAD_WEBHOOK.metadata.name}`
     // Other tests use this server.
-    onTestFinished(async () => void (await server.request('DELETE', webhook)))
+    onTestFinished(async () => {
+      await server.request('DELETE', webhook)
+    })
     // This probe shows when the API server has loaded the webhook.
     const triesRule = async () => {
       const path = '/apis/monitoring.coreos.com/v1/namespaces/default/prometheusrules?dryRun=All'

@@ -11,7 +11,9 @@ test('old jobs with long logs are removed over several completions', async () =>
   const backend = createBackend(cluster)
   const queue = new Queue('logs', { connection: {} }, backend)
   const worker = new Worker('logs', null, { connection: {} }, backend)
-  onTestFinished(async () => void (await Promise.all([queue.close(), worker.close()])))
+  onTestFinished(async () => {
+    await Promise.all([queue.close(), worker.close()])
+  })
   const complete = async (lines: number, removeOnComplete: number | false) => {
     await queue.add('job', {}, { removeOnComplete })
     const job = await worker.getNextJob('token')

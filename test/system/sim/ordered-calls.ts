@@ -61,17 +61,21 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
     expected: textOf,
   },
   put: {
-    call: async (kv, { key, value, options }) => void (await kv.put(key, value, options)),
+    call: async (kv, { key, value, options }) => {
+      await kv.put(key, value, options)
+    },
     expected: put,
   },
   expiringPut: {
-    call: async (kv, { key, value, options }) =>
-      void (await kv.put(key, value, { ttlSeconds: TTL_SECONDS, ...options })),
+    call: async (kv, { key, value, options }) => {
+      await kv.put(key, value, { ttlSeconds: TTL_SECONDS, ...options })
+    },
     expected: put,
   },
   create: {
-    call: async (kv, { key, value, options }) =>
-      void (await kv.put(key, value, { ifRevision: 0, ...options })),
+    call: async (kv, { key, value, options }) => {
+      await kv.put(key, value, { ifRevision: 0, ...options })
+    },
     expected: (model, step) => (model.has(step.key) ? 'CONDITION_FAILED' : put(model, step)),
   },
   transaction: {

@@ -21,12 +21,7 @@ export type MemberPhase =
 
 /** The progress of the startup, which finishes as `complete` or `parked`. */
 export type StartupPhase =
-  | 'openingDirectory'
-  | 'askingPeers'
-  | 'readingLog'
-  | 'openingPeers'
-  | 'complete'
-  | 'parked'
+  'openingDirectory' | 'askingPeers' | 'readingLog' | 'openingPeers' | 'complete' | 'parked'
 
 export type DataDirectoryState =
   /** The directory has not been inspected yet. */

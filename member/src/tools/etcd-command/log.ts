@@ -141,6 +141,7 @@ function openOutputs(given: Given, found: Findings): readonly LogWriter[] {
 
 function standardOutput(): number {
   // Accessing this makes a pipe non-blocking, so a write to a full one fails instead of waiting.
+  // oxlint-disable-next-line typescript/no-meaningless-void-operator -- The getter has an effect.
   void process.stdout
   return STDOUT_FD
 }

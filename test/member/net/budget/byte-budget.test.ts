@@ -79,7 +79,9 @@ test('the rows of a large response are charged while its client stalls after a c
   const store = { compactRevision: 0 }
   const { account } = connect()
   const rows = new PinnedRows({ account, stateMachine: { store }, timers, bytes: MIB })
-  const compact = () => void store.compactRevision++
+  const compact = () => {
+    store.compactRevision++
+  }
   const steps = [idle, idle, compact, () => rows.progressed(), idle, () => rows.close()]
   const charged = steps.map((step) => {
     step()

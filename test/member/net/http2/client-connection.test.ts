@@ -68,7 +68,9 @@ function frame(type: number, flags: number, stream: number, payload = Buffer.all
 function scripted() {
   const opened: number[][] = []
   let ids: number[] = []
-  const frames = new FrameReader((type, _flags, id) => void (type === h2.HEADERS && ids.push(id)))
+  const frames = new FrameReader((type, _flags, id) => {
+    if (type === h2.HEADERS) ids.push(id)
+  })
   const writev = (chunks: readonly { chunk: Buffer }[], done: () => void): void => {
     for (const { chunk } of chunks) frames.push(chunk)
     if (ids.length > 0) opened.push(ids)

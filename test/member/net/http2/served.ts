@@ -54,7 +54,9 @@ export async function serve(limits: Partial<Http2Limits> = {}) {
       }
     },
     onPing: () => false,
-    onClose: () => void ends++,
+    onClose: () => {
+      ends++
+    },
   })
   await client.exchange(PREFACE)
   return { client, connection, opened, ends: () => ends }

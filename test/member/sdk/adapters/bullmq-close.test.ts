@@ -20,7 +20,9 @@ async function running(work: (program: Program) => Promise<unknown>, attempts = 
   const logger = { info() {}, warn: (...line: unknown[]) => void warnings.push(line) }
   const backend = createBackend(program.cluster, { logger })
   const worker = new Worker('q', () => work(program), options, backend)
-  onTestFinished(async () => void (await Promise.all([queue.close(), worker.close(true)])))
+  onTestFinished(async () => {
+    await Promise.all([queue.close(), worker.close(true)])
+  })
   await once(worker, 'active')
   const states = () => Promise.all(jobs.map((job) => job.getState()))
   return { program, worker, warnings, states }

@@ -15,7 +15,9 @@ test('an embedded leader keeps serving all clients while its program is blocked 
   const program = killAfterTest(TestProcess.fork([path, JSON.stringify(first)]))
   const started = program.nextMessage()
   const members = await Promise.all(rest.map((settings) => startMember(settings)))
-  onTestFinished(async () => void (await Promise.all(members.map((member) => member.close()))))
+  onTestFinished(async () => {
+    await Promise.all(members.map((member) => member.close()))
+  })
   await started
   const [member] = members
   await member!.kv.put('a', '0')

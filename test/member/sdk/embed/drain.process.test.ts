@@ -36,7 +36,9 @@ test('a drained member is removed without a failed request, and then refuses cal
   // Each client begins with a random endpoint.
   const endpoints = [leaving, leader].map((pod) => `http://127.0.0.1:${pod.clientPort}`)
   const clients = Array.from({ length: 8 }, () => connect({ endpoints }))
-  onTestFinished(async () => void (await Promise.all(clients.map((one) => one.close()))))
+  onTestFinished(async () => {
+    await Promise.all(clients.map((one) => one.close()))
+  })
   await clients[0]!.kv.put('key', 'value')
   const owners = () => Array.fromAsync(clients[0]!.kv.list({ prefix: 'partitions/jobs/owner/' }))
   await ask(leaving, '/partitions')

@@ -162,7 +162,9 @@ test('a second start blames this process, and a failed member names its cause [n
   const [n1, n2] = await Promise.all(
     [first, second].map((one) => startMember({ ...one, strictReconfigCheck: false })),
   )
-  onTestFinished(async () => void (await Promise.all([n1!.close(), n2!.close()])))
+  onTestFinished(async () => {
+    await Promise.all([n1!.close(), n2!.close()])
+  })
   await expect(startMember(first)).rejects.toThrow('this program already runs')
   await n1!.removeMember(n2!.state.status.memberId!, { timeoutMs: 60_000 })
   await expect(n2!.closed).rejects.toMatchObject({ code: 'MEMBER_REMOVED' })

@@ -14,7 +14,9 @@ test("a program's calls are made as its user, and without a user are refused whi
     startMember({ ...first, ...SHOP, bcryptCost: 4 }),
     startMember({ ...second }),
   ])
-  onTestFinished(async () => void (await Promise.all([known.close(), unknown.close()])))
+  onTestFinished(async () => {
+    await Promise.all([known.close(), unknown.close()])
+  })
   await known.kv.put('other', 'while it is off', { timeoutMs: 30_000 })
   const admin = new UserAdmin(String(first!.clientUrl))
   await admin.addRoot()

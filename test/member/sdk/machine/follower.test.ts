@@ -29,8 +29,9 @@ class DeafChannel extends Http2Channel implements Channel {
   override listen(path: string, request: Uint8Array, listener: Listener) {
     this.#listeners.push(listener)
     return super.listen(path, request, {
-      message: (bytes) =>
-        void (this.isDeaf || !this.#listeners.includes(listener) || listener.message(bytes)),
+      message: (bytes) => {
+        if (!this.isDeaf && this.#listeners.includes(listener)) listener.message(bytes)
+      },
       ended: (ending) => listener.ended(ending),
     })
   }

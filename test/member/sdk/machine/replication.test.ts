@@ -91,7 +91,9 @@ test('a program that lacks the active rules stops before it diverges, and report
 test('commands are applied once while members restart under their proposers', async () => {
   const settings = await settingsOf(3)
   const members = await Promise.all(settings.map((one) => startMember(one)))
-  onTestFinished(async () => void (await Promise.all(members.map((member) => member.close()))))
+  onTestFinished(async () => {
+    await Promise.all(members.map((member) => member.close()))
+  })
   const cluster = connect({ endpoints: settings.map(({ clientUrl }) => String(clientUrl)) })
   onTestFinished(() => cluster.close())
   const machine = await cluster.machine(stock(1000))

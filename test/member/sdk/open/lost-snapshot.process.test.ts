@@ -19,7 +19,10 @@ test('a snapshot starts again when its connection is lost', async () => {
   let hasCut = false
   const proxy = createServer((near) => {
     const far = connect(clientPort, '127.0.0.1')
-    const cut = () => void [near.destroy(), far.destroy()]
+    const cut = () => {
+      near.destroy()
+      far.destroy()
+    }
     near.on('error', cut).pipe(far).on('error', cut).pipe(near)
     far.on('data', () => {
       if (hasCut || far.bytesRead < VALUE_BYTES / 3) return

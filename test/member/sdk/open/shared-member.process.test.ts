@@ -36,7 +36,9 @@ function fork(settings: MemberOptions, ending = 'default') {
     child.kill(signal)
     return exited
   }
-  onTestFinished(async () => void (await stop('SIGKILL')))
+  onTestFinished(async () => {
+    await stop('SIGKILL')
+  })
   /** Resolves once the worker has written more, and its watch and subscription have shown that. */
   const progress = async (): Promise<void> => {
     const next = seen.counted.length + 20

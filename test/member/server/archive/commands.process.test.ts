@@ -228,7 +228,9 @@ test('a retention of "6m" does not cut an archive of days down to minutes', asyn
   const flags = ['--retention=6m', '--endpoints=127.0.0.1:1']
   const [port] = await freePorts(1)
   const archiver = new ArchiverProcess(`127.0.0.1:${port}`, [archive.location, ...flags])
-  onTestFinished(async () => void (await archiver.kill()))
+  onTestFinished(async () => {
+    await archiver.kill()
+  })
   await expect
     .poll(() => archiver.output)
     .toMatch(/"encrypted":false.*would delete most .*write 180d for .*"retentionSeconds":15552000/s)

@@ -287,6 +287,7 @@ async function overHttp2(
     const log = { error() {}, debug() {} }
     // The server responds as it would after a TLS handshake.
     Object.assign(socket, { encrypted: true })
+    // oxlint-disable-next-line typescript/no-meaningless-void-operator -- The object registers itself.
     void new Connection(socket, { accept, servePlain, limits, log, onClose() {} })
   }
   const grpc = {

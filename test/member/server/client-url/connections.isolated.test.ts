@@ -109,7 +109,9 @@ test('a JSON watch pauses for a client that does not read, and receives gRPC met
         while (!isPaused) isPaused = !begun.send(new Uint8Array(5))
       },
       ready: () => begun.end(OK),
-      closed: () => void ends++,
+      closed: () => {
+        ends++
+      },
     }
   })
   const keptAlive = vi.spyOn(Socket.prototype, 'setKeepAlive')

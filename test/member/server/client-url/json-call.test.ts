@@ -18,7 +18,9 @@ test('the handler is notified each time a slow reader catches up', () => {
         needsMessage: false,
         message() {},
         halfClosed() {},
-        ready: () => void readyCount++,
+        ready: () => {
+          readyCount++
+        },
         closed() {},
       }),
       messageBytesMax: 1000,

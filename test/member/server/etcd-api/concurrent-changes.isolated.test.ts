@@ -167,7 +167,9 @@ test.each([
   let count = 0
   vi.spyOn(member.access, 'onChange').mockImplementation(() => {
     count++
-    return () => void count--
+    return () => {
+      count--
+    }
   })
   const client = await member.request(path, request, 'shop')
   member.put('a/0', 'changed')

@@ -91,7 +91,9 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
           accept: accept ?? endless,
           limits: { ...limits, ...changed },
           servePlain: (stream) => stream.respond({ ':status': 415 }, { endStream: true }),
-          onClose: () => void ends++,
+          onClose: () => {
+            ends++
+          },
         }),
       )
     })
@@ -303,7 +305,9 @@ describe.each(KINDS)('on HTTP/2 of %s', (_, connect) => {
       message() {},
       halfClosed() {},
       ready() {},
-      closed: () => void closed++,
+      closed: () => {
+        closed++
+      },
     }))
     const compressed = client.open(PATH)
     compressed.stream.write(Buffer.from([1, 0, 0, 0, 1, 7]))

@@ -44,7 +44,9 @@ function served() {
     places: 0,
     maybeRefuse: (): boolean => false,
     maybeEnter: (): boolean => ++admission.places > 0,
-    leave: (): void => void admission.places--,
+    leave: (): void => {
+      admission.places--
+    },
   }
   Object.assign(lone.services, { admission })
   const turn = (count = 1): void => {

@@ -38,7 +38,9 @@ function ask(store: Store, [method, request]: readonly [Method, Uint8Array], tak
   const admission = {
     maybeRefuse: () => false,
     maybeEnter: () => ++seen.places > 0,
-    leave: () => void seen.places--,
+    leave: () => {
+      seen.places--
+    },
   }
   const sendPiece = (bytes: Uint8Array): boolean => {
     seen.pieces.push(bytes)

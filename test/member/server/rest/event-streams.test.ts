@@ -93,7 +93,13 @@ async function keyStreams() {
       const watch = { listener, resumed: 0 }
       watches.push(watch)
       const close = () => void watches.splice(watches.indexOf(watch), 1)
-      return { since: 1, resume: () => void watch.resumed++, close }
+      return {
+        since: 1,
+        resume: () => {
+          watch.resumed++
+        },
+        close,
+      }
     },
   }
   const streams = new KeyStreams({

@@ -107,7 +107,9 @@ describe("etcd's API", () => {
   test('a user gets half of the lease renewals that wait for the leader', async () => {
     const member = memberWithUsers()
     member.leases.freeQuestions = 100
-    member.leases.enter = () => void member.leases.freeQuestions--
+    member.leases.enter = () => {
+      member.leases.freeQuestions--
+    }
     const take: Take = (user) => {
       const client = member.open('/etcdserverpb.Lease/LeaseKeepAlive', { user })
       client.handler.message(encodeLeaseKeepAliveRequest({ ID: 1n }))

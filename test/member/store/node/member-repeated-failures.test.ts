@@ -70,7 +70,9 @@ function admitting() {
       timeoutMs: 5000,
       isAborted: false,
       begin: () => undefined,
-      refuse: () => void world.refused++,
+      refuse: () => {
+        world.refused++
+      },
     }
     for (let i = 0; i < count; i++) if (!admission.maybeEnter()) admission.wait(waiter)
   }

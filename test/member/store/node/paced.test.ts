@@ -55,7 +55,7 @@ test('while requests wait, they get as much time as the pieces', async () => {
   }
   const { signal } = new AbortController()
   const isBusy = (): boolean => log.length < 6
-  for await (const piece of paced(pieces(), { signal, clock: time, timers, isBusy })) void piece
+  await Array.fromAsync(paced(pieces(), { signal, clock: time, timers, isBusy }))
   expect(log.join(' ')).toBe('0 1 2 ms 2 3 2 ms 4 5 turn 6 7 turn 8 9 turn')
 })
 

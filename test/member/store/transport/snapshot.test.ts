@@ -133,7 +133,9 @@ test.each([
   const error = await failure(a!.transport.sendSnapshot(b!.id, pieces(count), NEVER))
   expect([error.code, error.details['detail']]).toEqual(['NO_SPACE', 'disk is full'])
   // The failure does not block the next snapshot.
-  b!.handler.takeSnapshot = async (_from, chunks) => void (await drain(chunks))
+  b!.handler.takeSnapshot = async (_from, chunks) => {
+    await drain(chunks)
+  }
   await a!.transport.sendSnapshot(b!.id, pieces(1), NEVER)
 })
 
@@ -169,7 +171,9 @@ test('an aborted snapshot ends on both sides, and the source is closed', async (
   expect(await ended).toBe(reason)
   await eventually('both ends', () => broken !== undefined && sourceClosed)
   expect(broken).toMatchObject({ code: 'PEER_UNREACHABLE' })
-  b!.handler.takeSnapshot = async (_from, chunks) => void (await drain(chunks))
+  b!.handler.takeSnapshot = async (_from, chunks) => {
+    await drain(chunks)
+  }
   await a!.transport.sendSnapshot(b!.id, pieces(1), NEVER)
 })
 
@@ -343,7 +347,9 @@ test.each([
 
 test('the sender does not keep the chunks that it has sent', async () => {
   const [a, b] = await startCluster(2)
-  b!.handler.takeSnapshot = async (_from, chunks) => void (await drain(chunks))
+  b!.handler.takeSnapshot = async (_from, chunks) => {
+    await drain(chunks)
+  }
   const sent: WeakRef<object>[] = []
   let heldCount: number | undefined
   async function* source(): AsyncGenerator<Uint8Array> {

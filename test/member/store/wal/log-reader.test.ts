@@ -91,7 +91,9 @@ test('a start reads only the headers of held segments, and readers scan them onc
   const { fs } = await heldLog()
   fs.kill()
   const paths: string[] = []
-  fs.fault = ({ kind, path }) => void (kind === 'read' && paths.push(path))
+  fs.fault = ({ kind, path }) => {
+    if (kind === 'read') paths.push(path)
+  }
   const { wal } = await openLog(fs, { after: snapshotAt(22, 1) })
   expect(paths.filter((path) => path.endsWith('02.wal'))).toHaveLength(1)
   expect(await wal.reader.has(1)).toBe(true)

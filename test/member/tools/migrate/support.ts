@@ -128,7 +128,9 @@ export function startMigrate(
     child.kill(signal)
     return ended
   }
-  onTestFinished(async () => void (await kill()))
+  onTestFinished(async () => {
+    await kill()
+  })
   const says = (line: string) => migrate.until(`"${line}"`, () => migrate.stderr.includes(line))
   return { ended, kill, says }
 }

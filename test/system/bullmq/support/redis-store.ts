@@ -22,7 +22,11 @@ export async function openRedisStore(
     bullmq,
     newFactory: () => (name, options, role) =>
       bullmq.createRedisBackend(name, { ...options, connection }, role),
-    advance: async (ms) => void (await client.eval(SHORTEN_TTLS, 0, ms)),
-    close: async () => void (await client.quit()),
+    advance: async (ms) => {
+      await client.eval(SHORTEN_TTLS, 0, ms)
+    },
+    close: async () => {
+      await client.quit()
+    },
   }
 }

@@ -61,7 +61,9 @@ export function compareWithRedis({
       const factory = createBackend(cluster, { name })
       return (...args) => recording(factory(...args), reached)
     }
-    const close = async () => void (await cluster.kv.delete({ prefix: `machine/${name}/` }))
+    const close = async () => {
+      await cluster.kv.delete({ prefix: `machine/${name}/` })
+    }
     const onRedis = await openRedisStore(
       createRequire(join(control, 'package.json'))('bullmq'),
       redis,

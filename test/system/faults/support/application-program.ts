@@ -128,7 +128,9 @@ const events = new QueueEvents('orders').on('error', fail).on('failed', fail)
 // With so many kills, a job can lose its worker more than once.
 const shipper = new Worker<string>(
   'orders',
-  async ({ data }) => void (await member.kv.delete(data)),
+  async ({ data }) => {
+    await member.kv.delete(data)
+  },
   {
     connection: {},
     concurrency: 2 * PRODUCERS,

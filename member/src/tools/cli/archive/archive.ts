@@ -43,9 +43,7 @@ interface TimelineStatus {
 }
 
 type RestoreResult =
-  | BackupRestored
-  | RestoreSkipped
-  | { readonly result: 'absent'; readonly location: string }
+  BackupRestored | RestoreSkipped | { readonly result: 'absent'; readonly location: string }
 
 interface ArchiveStatus {
   readonly result: 'listed' | 'verified'

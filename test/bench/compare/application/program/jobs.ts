@@ -53,6 +53,8 @@ export async function jobs(connection: ConnectionOptions): Promise<Load> {
       const left = await queue.getJobCountByTypes()
       if (left !== 0) throw new WrongResult(`${left} jobs are left in the queue`)
     },
-    close: async () => void (await Promise.all([...workers, queue].map((each) => each.close()))),
+    close: async () => {
+      await Promise.all([...workers, queue].map((each) => each.close()))
+    },
   }
 }

@@ -153,7 +153,9 @@ async function messages(store: Store): Promise<Load> {
     async check() {
       if (failures.length > 0) throw failures[0]
     },
-    close: async () => void (await Promise.all(ends.map((end) => end()))),
+    close: async () => {
+      await Promise.all(ends.map((end) => end()))
+    },
   }
 }
 

@@ -84,7 +84,9 @@ export function redisStore({ port, side }: { port: number; side: SideName }): St
     async subscribe(topic, onMessage) {
       const client = open().on('message', (_topic: string, message: string) => onMessage(message))
       await client.subscribe(topic)
-      return async () => void (await client.quit())
+      return async () => {
+        await client.quit()
+      }
     },
     async expressStores() {
       const { RedisStore: SessionStore } = await import('connect-redis')

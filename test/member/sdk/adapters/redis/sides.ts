@@ -55,7 +55,9 @@ export function redisSide(url: string): Side {
   const client = new Redis(url)
   const sendCommand = (name: string, ...args: string[]) => client.call(name, ...args) as never
   const clients = [client]
-  onTestFinished(async () => void (await Promise.all(clients.map((each) => each.quit()))))
+  onTestFinished(async () => {
+    await Promise.all(clients.map((each) => each.quit()))
+  })
   return {
     sessions: (given) =>
       new RedisSessions({ client, prefix, ttl: given?.ttlSeconds, ...given } as never) as never,

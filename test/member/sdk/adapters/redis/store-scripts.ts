@@ -89,10 +89,9 @@ const keyv: Script = async (side, prng) => {
     delete: (key) => cache.delete(key),
     getMany: (key) => cache.getMany(some(key)),
     hasMany: (key) => cache.hasMany(some(key)),
-    setMany: async (last, step) =>
-      void (await cache.setMany(
-        some(last).map((key) => ({ key, value: value(step), ttl: ttl() })),
-      )),
+    setMany: async (last, step) => {
+      await cache.setMany(some(last).map((key) => ({ key, value: value(step), ttl: ttl() })))
+    },
     deleteMany: (key) => cache.deleteMany(some(key)),
   }
   return play(prng, calls, {

@@ -45,7 +45,9 @@ async function settingsIn(directory: string, count: number): Promise<readonly Me
 export async function startEmbedded(count: number, more: MemberOptions = {}): Promise<Started> {
   const settings = await settingsOf(count)
   const members = await Promise.all(settings.map((one) => startMember({ ...one, ...more })))
-  onTestFinished(async () => void (await Promise.all(members.map((member) => member.close()))))
+  onTestFinished(async () => {
+    await Promise.all(members.map((member) => member.close()))
+  })
   return members as unknown as Started
 }
 

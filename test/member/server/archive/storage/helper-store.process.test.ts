@@ -89,7 +89,7 @@ test('calls are given up once their mount is replaced, but not while it is slow 
 
 test('helpers that outlive their kill do not pile up', async () => {
   const { store, helpers, timers, mount } = open()
-  void (await hang(store))
+  void Promise.all(await hang(store))
   onTestFinished(() => helpers.forEach((helper) => helper.disconnect()))
   for (let i = 0; i < STUCK_HELPERS_MAX + 2; i++) {
     helpers.at(-1)!.kill = () => true
