@@ -228,7 +228,21 @@ export const ARCHIVING = {
       name.endsWith('.log') && !bucket.contents.files.has(name) ? 'away' : 'healthy'
     first.start()
     await platform.settle(AT_ONCE_MS)
+    platform.expect('it reports no lag', first.report!.archiving!.health!.lagSeconds < 10)
     platform.expect('it warns of no lag', !first.warnings.has('archiveLag/0'))
+  },
+
+  async 'after a crash, the archiver gets time to catch up before it warns'(platform) {
+    const bucket = await begin(platform, ALONE)
+    const [first] = platform.running
+    first.kill()
+    await platform.pass(20_000)
+    bucket.stateFor = (_, name) =>
+      name.endsWith('.log') && !bucket.contents.files.has(name) ? 'away' : 'healthy'
+    first.start()
+    await platform.pass(5000)
+    platform.expect('it warns of no lag yet', !first.warnings.has('archiveLag/0'))
+    await platform.until('it warns', 10_000, () => first.warnings.has('archiveLag/0'))
   },
 
   async 'a cluster that was only cut off finds its successor, and a person must choose'(platform) {

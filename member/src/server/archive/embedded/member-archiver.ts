@@ -228,8 +228,11 @@ export class MemberArchiver {
     const caution = isKept || this.#stage === 'awaitingBase' ? '' : ONLY_COPY
     const report = archiver && withRemedies(archiver.report(), caution)
     this.health = this.#tracker.update(report, others)
-    // The remedy for a lag would point at the storage, which works.
-    const lag = this.#isReplaced || archiver?.isLockedOut ? 0 : (report?.lagSeconds ?? 0)
+    // The remedy for a lag points at the storage, which is not to blame in these cases. After a
+    // crash, a new leader inherits the downtime as lag until its first file is stored.
+    const isNewLeader = nowMs - (this.#leadingSinceMs ?? nowMs) < LAG_SECONDS_MAX * 1000
+    const lag =
+      this.#isReplaced || archiver?.isLockedOut || isNewLeader ? 0 : (report?.lagSeconds ?? 0)
     this.#peakLagSeconds = lag < CAUGHT_UP_SECONDS ? 0 : Math.max(this.#peakLagSeconds, lag)
     const state = { stage: this.#stage, peakLagSeconds: this.#peakLagSeconds, caution }
     if (report !== undefined) this.problems = problemsOf(report, state)
