@@ -62,7 +62,7 @@ export function archiverArguments({ metadata, spec }: RaftCluster, flags: Flags)
   const folder = archiveFolder(metadata)
   const accessTo = (path: string) => locationAccess(backup, path, { readOnly: false })
   if (flags.isSet('backups')) return ['backup', 'list', ...accessTo(posix.dirname(folder)).args]
+  if (timeline === undefined) return ['archive', 'status', ...accessTo(folder).args]
   const { args } = withArchiveKey(accessTo(folder), backup.archive.encryptionKeySecretRef)
-  if (timeline === undefined) return ['archive', 'status', ...args]
   return ['archive', 'hand-over', ...args, ...encryptionFlags(backup), `--timeline=${timeline}`]
 }

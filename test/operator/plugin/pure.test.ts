@@ -65,7 +65,7 @@ describe('archive', () => {
   )
 
   test.each([
-    ['demo', /^archive status s3:..b.p.prod.demo.archive .*--encryption-key-file=\S+$/],
+    ['demo', /^archive status s3:..b.p.prod.demo.archive (?!.*encryption)/],
     ['--backups', /^backup list s3:..b.p.prod.demo (?!.*encryption)/],
     [
       '--hand-over 01-1',

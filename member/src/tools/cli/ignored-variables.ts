@@ -16,6 +16,8 @@ const OF_INSTANCE =
   /^RAFTBASE_(DISCOVER|SECRET|VOTERS|CREATE|VOTE|LISTEN_(HOST|METRICS_URLS)|DATA_DIR|STANDALONE)$/
 /** A command that runs in the archiver's pod inherits these from the operator. */
 const OF_ARCHIVER = /^RAFTBASE_(CONTINUABLE|PREDECESSOR)$/
+/** A pod such as the archiver's has these for the commands that connect to its cluster. */
+const OF_CONNECTION = /^RAFTBASE_(ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD_FILE)$/
 
 /** True if the environment is that of a program which uses discovery. */
 export function isInInstance(environment: Readonly<Record<string, string | undefined>>): boolean {
@@ -28,12 +30,15 @@ export function describeIgnoredVariables(
 ): readonly string[] {
   const read = variablesReadBy(command)
   const ofArchive = archiveVariables(chooseArchive(environment['RAFTBASE_ARCHIVE'] ?? ''))
+  const isInClientPod =
+    'KUBERNETES_SERVICE_HOST' in environment && 'RAFTBASE_ENDPOINTS' in environment
   const ignored = Object.keys(environment).filter((field) => {
     const [capitals, value] = [field.toUpperCase(), unwrap(environment[field] ?? '')]
     if (!capitals.startsWith(ENVIRONMENT_PREFIX) || value === '' || read.includes(field))
       return false
     if (field === IMAGE_DATA_DIR.field && value === IMAGE_DATA_DIR.value) return false
     if (isInInstance(environment) && OF_INSTANCE.test(field)) return false
+    if (isInClientPod && OF_CONNECTION.test(field)) return false
     // A backup that seems to be encrypted and is not still needs its warning.
     if (ofArchive.includes(field) && field !== 'RAFTBASE_ENCRYPTION_KEY_FILE') return false
     return !OF_ARCHIVER.test(field) && !isForeignVariable(capitals)

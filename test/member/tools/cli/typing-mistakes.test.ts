@@ -110,6 +110,15 @@ test('a variable that is not read is named without its value, and the command st
   expect(await endOf('snapshot', 'verify', file)).toMatch(/^0 .*warning: RAFTBASE_BACKUP_LOCATION/)
 })
 
+test('the variables with which a pod reaches its cluster cause no warning in that pod', async () => {
+  vi.stubEnv('RAFTBASE_ENDPOINTS', UNREACHABLE)
+  vi.stubEnv('RAFTBASE_USER', 'root')
+  vi.stubEnv('KUBERNETES_SERVICE_HOST', undefined)
+  expect(await endOf('archive', 'status', './a')).toContain('RAFTBASE_USER: ignored')
+  vi.stubEnv('KUBERNETES_SERVICE_HOST', '127.0.0.1')
+  expect(await endOf('archive', 'status', './a')).not.toContain('ignored')
+})
+
 test('the variables for storage, keys and retention are read', async () => {
   const asked: string[] = []
   const endpoint = await serve((request, response) => {
