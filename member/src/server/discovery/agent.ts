@@ -36,7 +36,7 @@ import {
 import { advance, type Lifecycle, type Seated } from './lifecycle.ts'
 import { Opening } from './opening.ts'
 import { PollTimer } from './poll-timer.ts'
-import { holdProblems, MANUAL, ProblemLog, problemsOf } from './problems.ts'
+import { DAMAGE_REMEDY, holdProblems, MANUAL, ProblemLog, problemsOf } from './problems.ts'
 import {
   type ArchiveWait,
   type Contact,
@@ -631,7 +631,8 @@ export class Agent {
     this.#failures.add(clock.monotonicMs())
     log.warn({ err }, 'member failed')
     const code = err instanceof RaftbaseError ? err.code : 'INTERNAL'
-    const message = `this instance cannot run a member in ${directory.path} (${code}: ${(err as Error).message}). It keeps trying, and is a client until you remove the cause`
+    const remedy = code === 'WAL_CORRUPT' || code === 'SNAPSHOT_CORRUPT' ? DAMAGE_REMEDY : ''
+    const message = `this instance cannot run a member in ${directory.path} (${code}: ${(err as Error).message}). It keeps trying, and is a client until you remove the cause${remedy}`
     this.#problems.report(`memberFailed/${code}`, message)
   }
 

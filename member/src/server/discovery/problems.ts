@@ -24,6 +24,8 @@ import {
 import { SILENT_MS, wantedVoterCount } from './seats.ts'
 
 export const MANUAL = `${DOCS_URL}/deploying.md`
+export const DAMAGE_REMEDY =
+  '. If the other instances serve, restart this one with an empty directory or a new volume, and it copies their data. Do that before the next deploy, which would interrupt the cluster'
 const SOON_MS = 5000
 const OUTAGE_MS = 10_000
 /** A seat is refilled within this time, if it can be. */

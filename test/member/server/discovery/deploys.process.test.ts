@@ -1,6 +1,6 @@
 // Real processes that find each other by discovery go through the deploys of common platforms.
 
-import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { WAIT_MS_MAX } from '../../../../member/src/server/discovery/leaving.ts'
@@ -131,4 +131,22 @@ test('workers of one machine are one instance, and the next one continues with i
   await platform.stop([first!])
   expect(await platform.voters(1)).toEqual([second])
   await platform.expectNothingNoticed()
+})
+
+test('a voter with a damaged log names a remedy that works [nightly]', async () => {
+  const platform = new Platform()
+  await platform.start(3)
+  const damaged = (await platform.voters())[0]!
+  await platform.until('a longer log', () => damaged.acknowledged > 50)
+  await platform.kill([damaged])
+  const place = { host: damaged.host, dataDir: damaged.dataDir }
+  const [log] = globSync(join(place.dataDir, 'wal/*.wal')).toSorted()
+  writeFileSync(log!, readFileSync(log!).fill(0xff, 1024, 8192))
+  const failing = await platform.start([place])
+  await platform.until('the remedy', () => /WAL_CORRUPT.*an empty directory/.test(platform.output))
+  await platform.stop(failing)
+  rmSync(place.dataDir, { recursive: true })
+  await platform.start([place])
+  expect(await platform.voters()).toEqual(platform.running)
+  await platform.expectNothingLost()
 })
