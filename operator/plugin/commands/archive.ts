@@ -4,13 +4,9 @@
 import { spawnSync } from 'node:child_process'
 import { posix } from 'node:path'
 import { EXIT_CLEAN, EXIT_FAILED } from '../../../lib/process/exit-codes.ts'
-import { ARCHIVER_CONTAINER, archiveFolder, archiverName } from '../../src/api/archive.ts'
+import { ARCHIVER_CONTAINER, archiverName } from '../../src/api/archive.ts'
+import { encryptionFlags } from '../../src/api/backup.ts'
 import type { RaftCluster } from '../../src/api/raft-cluster.ts'
-import {
-  encryptionFlags,
-  locationAccess,
-  withArchiveKey,
-} from '../../src/resources/backup-location.ts'
 import { findCluster } from '../cluster.ts'
 import type { Command, Invocation } from '../command.ts'
 import { Failure } from '../failure.ts'
@@ -50,19 +46,22 @@ async function run({ api, name, flags }: Invocation): Promise<number> {
   throw new Failure('broken', `the command in ${archiver} did not finish: ${error.message}`)
 }
 
-export function archiverArguments({ metadata, spec }: RaftCluster, flags: Flags): string[] {
+export function archiverArguments({ metadata, spec, status }: RaftCluster, flags: Flags): string[] {
   const timeline = flags.text('hand-over')
   if (timeline !== undefined && flags.isSet('backups')) {
     throw new Failure('usage', 'give --backups or --hand-over, not both')
   }
-  const { backup } = spec
-  if (backup?.archive === undefined) {
-    throw new Failure('refused', `${metadata.name} has no archive: set spec.backup.archive`)
+  if (spec.backup === undefined || status.archive === undefined) {
+    const remedy = 'set spec.backup.archive, and wait for the operator'
+    throw new Failure('refused', `${metadata.name} has no archive: ${remedy}`)
   }
-  const folder = archiveFolder(metadata)
-  const accessTo = (path: string) => locationAccess(backup, path, { readOnly: false })
-  if (flags.isSet('backups')) return ['backup', 'list', ...accessTo(posix.dirname(folder)).args]
-  if (timeline === undefined) return ['archive', 'status', ...accessTo(folder).args]
-  const { args } = withArchiveKey(accessTo(folder), backup.archive.encryptionKeySecretRef)
-  return ['archive', 'hand-over', ...args, ...encryptionFlags(backup), `--timeline=${timeline}`]
+  // The operator, whose version may differ, says where it has mounted the credentials.
+  const [location = '', ...access] = status.archive.undoFlags
+    .replace('--archive=', '')
+    .split(/ (?=--)/)
+  const withoutKey = access.filter((flag) => !flag.startsWith('--encryption-key-file='))
+  if (flags.isSet('backups')) return ['backup', 'list', posix.dirname(location), ...withoutKey]
+  if (timeline === undefined) return ['archive', 'status', location, ...withoutKey]
+  const choice = [...encryptionFlags(spec.backup), `--timeline=${timeline}`]
+  return ['archive', 'hand-over', location, ...access, ...choice]
 }

@@ -94,6 +94,16 @@ export function pathIn({ s3, pvc }: BackupLocation, object: string): string {
   return [...folder, object].join('/')
 }
 
+const ENCRYPTION_FLAGS = { Auto: 'auto', AES256: 'AES256', KMS: 'aws:kms', None: 'none' } as const
+
+export function encryptionFlags({ s3 }: BackupLocation): readonly string[] {
+  const { encryption, kmsKeyId } = s3 ?? {}
+  return [
+    ...(encryption === undefined ? [] : [`--s3-encryption=${ENCRYPTION_FLAGS[encryption]}`]),
+    ...(kmsKeyId === undefined ? [] : [`--s3-kms-key-id=${kmsKeyId}`]),
+  ]
+}
+
 /** Returns the file's address for display. */
 export function urlIn(location: BackupLocation, object: string): string {
   const { s3, pvc } = location

@@ -4,19 +4,14 @@
 
 import { EXIT_REFUSED } from '../../../lib/contracts/backup-result.ts'
 import { defined } from '../../../lib/defined.ts'
-import { BACKUP_LABEL, type BackupRunner, type RaftBackup } from '../api/backup.ts'
+import { encryptionFlags, BACKUP_LABEL, type BackupRunner, type RaftBackup } from '../api/backup.ts'
 import type { BackupLocation } from '../api/crd-types.gen.ts'
 import { conditionOf } from '../api/conditions.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { CLUSTER_LABEL } from '../api/labels.ts'
 import { memberUrl, PORTS, serviceAccountName } from '../api/names.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
-import {
-  encryptionFlags,
-  locationAccess,
-  type LocationAccess,
-  sharingClaim,
-} from '../resources/backup-location.ts'
+import { locationAccess, type LocationAccess, sharingClaim } from '../resources/backup-location.ts'
 import { memberEnvironment } from '../resources/member-arguments.ts'
 import { jobPlatformOf } from '../resources/platform.ts'
 import { clusterAccess, toolLabels, toolPodOf } from '../resources/tool-pod.ts'

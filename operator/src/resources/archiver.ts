@@ -10,13 +10,13 @@ import {
   archiverName,
   locationOf,
 } from '../api/archive.ts'
+import { encryptionFlags } from '../api/backup.ts'
 import type { BackupSpec } from '../api/crd-types.gen.ts'
 import { fingerprint } from '../api/canonical.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { TEMPLATE_ANNOTATION } from '../api/labels.ts'
 import type { RaftCluster } from '../api/raft-cluster.ts'
 import {
-  encryptionFlags,
   locationAccess,
   type LocationAccess,
   sharingClaim,

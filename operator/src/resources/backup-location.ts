@@ -13,7 +13,6 @@ const CA_DIRECTORY = '/etc/raftbase/storage-ca'
 const KEY_DIRECTORY = '/etc/raftbase/archive-key'
 /** Its value is a fingerprint, because the name of a claim may be too long for a label. */
 const CLAIM_LABEL = 'raftbase.io/backup-claim'
-const ENCRYPTION_FLAGS = { Auto: 'auto', AES256: 'AES256', KMS: 'aws:kms', None: 'none' } as const
 /** The pod's fsGroup can read files with this mode. */
 export const SECRET_MODE = 0o440
 
@@ -41,14 +40,6 @@ export function locationAccess(
       { name: 'backups', mountPath: VOLUME_DIRECTORY, ...(readOnly ? { readOnly } : {}) },
     ],
   }
-}
-
-export function encryptionFlags({ s3 }: BackupLocation): readonly string[] {
-  const { encryption, kmsKeyId } = s3 ?? {}
-  return [
-    ...(encryption === undefined ? [] : [`--s3-encryption=${ENCRYPTION_FLAGS[encryption]}`]),
-    ...(kmsKeyId === undefined ? [] : [`--s3-kms-key-id=${kmsKeyId}`]),
-  ]
 }
 
 export function withArchiveKey(

@@ -4,6 +4,7 @@
 
 import { defined } from '../../../lib/defined.ts'
 import type { BackupLocation, PointInTimeSpec } from '../api/crd-types.gen.ts'
+import { encryptionFlags } from '../api/backup.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import { ownerReference, RESTORE_JOB_LABEL, RESTORED_ANNOTATION } from '../api/labels.ts'
 import {
@@ -14,7 +15,6 @@ import {
   restoreJobName,
 } from '../api/names.ts'
 import {
-  encryptionFlags,
   type LocationAccess,
   locationAccess,
   sharingClaim,

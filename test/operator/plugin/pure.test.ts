@@ -52,27 +52,20 @@ function flagsOf(command: string, args: string) {
 }
 
 describe('archive', () => {
-  const s3 = {
-    bucket: 'b',
-    prefix: 'p',
-    encryption: 'AES256',
-    credentialsSecretRef: { name: 's3' },
-  }
-  const cluster = clusterWith(
-    '',
-    {},
-    { backup: { s3, archive: { encryptionKeySecretRef: { name: 'key' } } } },
-  )
+  const s3 = { bucket: 'b', encryption: 'AES256', credentialsSecretRef: { name: 's3' } }
+  const url = 's3://b/prod/demo/archive'
+  const undoFlags = `--archive=${url} --s3-region=r --encryption-key-file=/key`
+  const cluster = clusterWith('', { archive: { url, undoFlags } }, { backup: { s3, archive: {} } })
 
   test.each([
-    ['demo', /^archive status s3:..b.p.prod.demo.archive (?!.*encryption)/],
-    ['--backups', /^backup list s3:..b.p.prod.demo (?!.*encryption)/],
+    ['demo', `archive status ${url} --s3-region=r`],
+    ['--backups', 'backup list s3://b/prod/demo --s3-region=r'],
     [
       '--hand-over 01-1',
-      /^archive hand-over .*-key-file=\S+ --s3-encryption=AES256 --timeline=01-1$/,
+      `archive hand-over ${url} --s3-region=r --encryption-key-file=/key --s3-encryption=AES256 --timeline=01-1`,
     ],
   ])('%s passes the location with the flags that its command accepts', (args, expected) => {
-    expect(archiverArguments(cluster, flagsOf('archive', args)).join(' ')).toMatch(expected)
+    expect(archiverArguments(cluster, flagsOf('archive', args))).toEqual(expected.split(' '))
   })
 
   test('two actions at once are refused, and so is a cluster without an archive', () => {
