@@ -43,6 +43,7 @@ export interface ClusterView {
   readonly level?: number
 }
 
+/** A cluster's membership, as one of its members reports it. */
 export interface ClusterQueryResponse extends ClusterView {
   readonly clusterId: string
 }
