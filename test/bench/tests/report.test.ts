@@ -112,6 +112,14 @@ describe('the report', () => {
     expect(read('benchmarks.md')).toContain('cores (`puts`).\n* Repeated runs of etcd: 1 (`puts`).')
   })
 
+  test('names the version above the table, and the measures that are from another', () => {
+    const earlier = { ...putsOf([50], [100]), version: '1.1.0' }
+    const page = renderReport([earlier, FAILOVER, resultOf('reads', 'perSecond', [7])])
+    expect(page['benchmarks.md']).toContain(
+      'The figures were measured on raftbase 1.2.3. Those of `puts` were measured on raftbase 1.1.0.\n\n![',
+    )
+  })
+
   test.each(['<<<<<<< HEAD', 'null', JSON.stringify(putsOf([0]))])(
     'does not overwrite invalid results (%#)',
     (content) => {

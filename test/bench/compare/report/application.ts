@@ -11,7 +11,7 @@ import { APPLICATION_MEASURES } from '../measures/application.ts'
 import type { Measure } from '../measures/bench.ts'
 import { INSTANCES } from '../measures/instances.ts'
 import { type Result, type Row, rowsOf } from '../results.ts'
-import { conditions } from './conditions.ts'
+import { conditions, measuredOn } from './conditions.ts'
 import { formatMedians, formatNumber, formatRatio, markdownTable } from './format.ts'
 import { instancesSection } from './instances.ts'
 
@@ -129,6 +129,8 @@ ${instancesSection(all.find(({ measure }) => measure === INSTANCES)?.result)}
 Here the cluster has fixed members and no TLS. One program keeps 64 calls in flight, and connects to a follower or embeds one.
 The ratios are against durable Redis unless they say otherwise. BullMQ is measured with
 [several workers and discovery](measurements.md#bullmq-with-several-workers).
+
+${measuredOn(results)}
 
 ${rateTable(measured)}
 

@@ -13,7 +13,6 @@ function conditionsOf(result: Result): readonly string[] {
   const { machine, systems, pairs, seconds, scale, spoiled } = result
   const spoiledSystems = distinct(spoiled.map((reason) => reason.split(':', 1)[0])).join(' and ')
   return [
-    `The figures were measured on raftbase ${result.version}`,
     `Machine: ${machine}`,
     `Versions: ${systems.join('; ')}`,
     `Pairs of runs: ${pairs}, with loads of ${seconds} s`,
@@ -29,6 +28,17 @@ function conditionsOf(result: Result): readonly string[] {
       : []),
     ...(spoiled.length > 0 ? [`Repeated runs of ${spoiledSystems}: ${spoiled.length}`] : []),
   ]
+}
+
+/** Names the version of most results, and then the measures of every other version. */
+export function measuredOn(results: readonly Result[]): string {
+  return [...Map.groupBy(results, ({ version }) => version)]
+    .toSorted(([, a], [, b]) => b.length - a.length)
+    .map(([version, ofVersion], i) => {
+      const names = ofVersion.map(({ measure }) => code(measure)).join(', ')
+      return `${i === 0 ? 'The figures' : `Those of ${names}`} were measured on raftbase ${version}.`
+    })
+    .join(' ')
 }
 
 /** Lists each condition once, and names its measures unless it holds for all of them. */

@@ -3,7 +3,7 @@
 import { ETCD_MEASURES } from '../measures/catalog.ts'
 import type { Row, Sample } from '../results.ts'
 import { applicationSection, type Measured } from './application.ts'
-import { conditions } from './conditions.ts'
+import { conditions, measuredOn } from './conditions.ts'
 import { costSection } from './cost.ts'
 import { formatMedians, formatRatio, markdownTable } from './format.ts'
 
@@ -118,12 +118,15 @@ function whereEtcdIsAhead(rows: readonly Row[]): string {
 }
 
 export function page(rows: readonly Row[], ofApplication: readonly Measured[]): string {
+  const results = [...new Set(rows.map(({ result }) => result))]
   return `# Benchmarks
 
 <!-- make bench generates this page from test/bench/compare/report/page.ts. -->
 
 This page compares raftbase with etcd, and [the library with Redis](#the-library-beside-redis), on the same machine under the
 same loads. It also says [what a small store costs](#what-a-small-store-costs). Rely on the ratios rather than the absolute figures.
+
+${measuredOn(results)}
 
 ![The ratios of the table below as a bar chart](benchmarks/chart.svg)
 
@@ -147,7 +150,7 @@ ${METHOD}
 
 The results were measured under these conditions:
 
-${conditions([...new Set(rows.map(({ result }) => result))], ETCD_MEASURES)}
+${conditions(results, ETCD_MEASURES)}
 
 ${applicationSection(ofApplication)}
 
