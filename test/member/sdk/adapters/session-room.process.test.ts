@@ -35,13 +35,33 @@ test('a store that sessions have filled still counts requests, and saves existin
     await save('ada', hit)
   }
   expect(await sessions.get('ada')).toEqual({ cart: '100'.padEnd(5000) })
-  // Another visitor takes the room that a regenerate frees, before the new session is saved.
   session({ store: sessions, secret: 'secret', resave: false, saveUninitialized: false })
-  const request = { sessionID: 'ada', session: {} }
-  sessions.createSession(request, { cookie: {} })
-  await promisify(sessions.regenerate.bind(sessions))(request)
+  const requestOf = (sessionID: string) => {
+    const request = { sessionID, session: {} }
+    sessions.createSession(request, { cookie: {} })
+    return request
+  }
+  const regenerate = promisify(sessions.regenerate.bind(sessions))
+  const logIn = (request: { sessionID: string; session: object }) =>
+    sessions.set(request.sessionID, Object.assign(request.session, { cart: ' '.repeat(5000) }))
+  // Another visitor takes the room that a regenerate frees, before the new session is saved.
+  const [first, ...parallel] = Array.from({ length: 20 }, () => requestOf('ada'))
+  await regenerate(first!)
   await save('bob')
   await expect(save('eve')).rejects.toMatchObject({ code: 'NO_SPACE' })
-  await sessions.set(request.sessionID, Object.assign(request.session, { cart: ' '.repeat(5000) }))
-  expect(await sessions.get(request.sessionID)).toHaveProperty('cart')
+  await logIn(first!)
+  expect(await sessions.get(first!.sessionID)).toHaveProperty('cart')
+  // A few parallel logins with the same cookie succeed, but they cannot fill the reserve.
+  for (const request of parallel) await regenerate(request)
+  await logIn(parallel[0]!)
+  const logInAll = async (): Promise<void> => {
+    for (const request of parallel) await logIn(request)
+  }
+  await expect(logInAll()).rejects.toMatchObject({ details: { reason: 'newSession' } })
+  // Other data has grown into the reserve, and a visitor still keeps a regenerated session.
+  await cluster.kv.put('other', ' '.repeat(QUOTA / 64))
+  const later = requestOf('bob')
+  await regenerate(later)
+  await logIn(later)
+  expect(await sessions.get(later.sessionID)).toHaveProperty('cart')
 }, 120_000)

@@ -10,7 +10,7 @@ import type { Keys } from '../../keys.ts'
 import { checkArgument, NAME } from '../../options.ts'
 import type { ClusterHandle } from '../cluster-handle.ts'
 import { isCloseEnough, type Lifetime } from './lifetime.ts'
-import type { SessionRoom } from './session-room.ts'
+import type { RoomClaim, SessionRoom } from './session-room.ts'
 import {
   differOnlyInExpiry,
   generationOf,
@@ -81,10 +81,13 @@ export class SessionKeys {
     id: string,
     write: SessionWrite,
     room: SessionRoom,
-    { isReplacement }: { readonly isReplacement: boolean },
+    claim: RoomClaim,
   ): Promise<void> {
     const { text, ttlSeconds } = write
-    if (ttlSeconds === 0) return this.delete(id)
+    if (ttlSeconds === 0) {
+      await this.delete(id)
+      return
+    }
     const key = this.#keyOf(id)
     const isOverwritten = overwriteDetector(id, write)
     let release: (() => void) | undefined
@@ -94,7 +97,7 @@ export class SessionKeys {
           const { value } = await transaction.get(key)
           if (value === undefined) {
             const bytes = key.length + text.length
-            release ??= await room.admit(this.#kv, { bytes, isReplacement }, this.#call())
+            release ??= await room.admit(this.#kv, { bytes, claim }, this.#call())
           }
           if (!isOverwritten(value)) transaction.put(key, text, { ttlSeconds })
         }, options),
@@ -139,12 +142,14 @@ export class SessionKeys {
 
   /** Does nothing if the session does not exist. */
   async touch(id: string, lifetime: Lifetime): Promise<void> {
-    if (lifetime.ttlSeconds === 0) return this.delete(id)
-    await this.#repeat(() => this.#renew(this.#keyOf(id), lifetime))
+    if (lifetime.ttlSeconds === 0) await this.delete(id)
+    else await this.#repeat(() => this.#renew(this.#keyOf(id), lifetime))
   }
 
-  async delete(id: string): Promise<void> {
-    await this.#repeat((options) => this.#kv.delete(this.#keyOf(id), options))
+  /** Returns true if the last attempt found the session. */
+  async delete(id: string): Promise<boolean> {
+    const { count } = await this.#repeat((options) => this.#kv.delete(this.#keyOf(id), options))
+    return count > 0
   }
 
   async clear(): Promise<void> {

@@ -8,13 +8,19 @@ import type { Keys } from '../../keys.ts'
 
 /** Compaction needs 1/32 of the quota to make space, so twice as much stays free. */
 const QUOTA_PART = 15 / 16
-/** A regenerated session may take this part more, because others can take the room that it freed. */
+/** A replacement may take this part more. Parallel logins with one cookie each store a session. */
 const REPLACEMENT_PART = 1 / 128
 /** The store's size is read again after this time, or once this part of its room is spent. */
 const READING_MS = 5000
 const SPENT_PART = 1 / 8
 /** A key counts this many bytes against the quota beside its name and value. */
 const KEY_OVERHEAD_BYTES = 256
+
+/**
+ * Only one of the requests that regenerate a session deletes it. That request inherits its room, and
+ * is admitted like a save of an existing session. The sessions of the others are replacements.
+ */
+export type RoomClaim = 'new' | 'replacement' | 'inherited'
 
 export class SessionRoom {
   readonly #clock: Clock
@@ -34,7 +40,7 @@ export class SessionRoom {
   /** Rejects with NO_SPACE, or returns a function to be called when the write has ended. */
   async admit(
     kv: Keys,
-    { bytes, isReplacement }: { readonly bytes: number; readonly isReplacement: boolean },
+    { bytes, claim }: { readonly bytes: number; readonly claim: RoomClaim },
     call: CallOptions,
   ): Promise<() => void> {
     const costBytes = KEY_OVERHEAD_BYTES + bytes
@@ -42,8 +48,9 @@ export class SessionRoom {
     if (isNear || this.#clock.monotonicMs() >= this.#untilMs) {
       await (this.#reading ??= this.#read(kv, call).finally(() => (this.#reading = undefined)))
     }
-    const extraBytes = isReplacement ? REPLACEMENT_PART * this.#usage.quotaBytes : 0
-    if (this.#isCurrent && this.#spentBytes + costBytes > this.#roomBytes + extraBytes) {
+    const extraBytes = claim === 'replacement' ? REPLACEMENT_PART * this.#usage.quotaBytes : 0
+    const fits = this.#spentBytes + costBytes <= this.#roomBytes + extraBytes
+    if (this.#isCurrent && !fits && claim !== 'inherited') {
       const { usedBytes, quotaBytes } = this.#usage
       const message = `a new session is refused, because keys take ${usedBytes} of the quota's ${quotaBytes} bytes and the rest is left to existing sessions: shorten the sessions' lifetime, or raise the memory limit or quotaBackendBytes`
       throw new RaftbaseError('NO_SPACE', message, { details: { reason: 'newSession' } })

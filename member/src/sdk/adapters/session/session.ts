@@ -22,7 +22,7 @@ import { HeldResponses } from './held-responses.ts'
 import { isCloseEnough, type Lifetime, lifetimeOf } from './lifetime.ts'
 import { MergedSaves, type Save } from './merged-saves.ts'
 import { type SeenDeadline, SessionKeys, type SessionWrite } from './session-keys.ts'
-import { SessionRoom } from './session-room.ts'
+import { type RoomClaim, SessionRoom } from './session-room.ts'
 import {
   generationOf,
   maxAgeMsOf,
@@ -93,8 +93,10 @@ export class SessionStore extends EventEmitter {
   readonly #storedIds = new WeakMap<object, unknown>()
   /** The deadline that each session had when it was read, until it is written. */
   readonly #seen = new WeakMap<object, SeenDeadline | undefined>()
-  /** The requests whose new session replaces a stored one. */
-  readonly #regenerating = new WeakSet<object>()
+  /** How the new session of each request that has regenerated a stored one gets its room. */
+  readonly #claims = new WeakMap<object, RoomClaim>()
+  /** This is set only while `regenerate` calls `destroy`, which does not get the request. */
+  #regenerating: object | undefined
   readonly #responses = new HeldResponses()
   #expressStore: ExpressStore | undefined
 
@@ -183,7 +185,11 @@ export class SessionStore extends EventEmitter {
   destroy(id: string, callback?: SessionCallback): void
   destroy(id: string, callback?: SessionCallback): unknown {
     this.#saves.seal(id)
-    const deleted = this.#run({ key: id, ...DELETING }, (keys) => keys.delete(id))
+    const request = this.#regenerating
+    const deleted = this.#run({ key: id, ...DELETING }, async (keys) => {
+      const hasDeleted = await keys.delete(id)
+      if (request !== undefined && hasDeleted) this.#claims.set(request, 'inherited')
+    })
     this.#responses.holdAllOf(id, deleted)
     return answer(deleted, callback)
   }
@@ -248,8 +254,14 @@ export class SessionStore extends EventEmitter {
    * sessions.regenerate(request, (error) => console.log(error ?? 'the session is new'))
    */
   regenerate(request: object, callback: SessionCallback): void {
-    if (this.#storedIds.has(Reflect.get(request, 'session'))) this.#regenerating.add(request)
-    this.#express.regenerate.call(this, request, callback)
+    const isStored = this.#storedIds.has(Reflect.get(request, 'session'))
+    if (isStored) this.#claims.set(request, 'replacement')
+    this.#regenerating = request
+    try {
+      this.#express.regenerate.call(this, request, callback)
+    } finally {
+      this.#regenerating = undefined
+    }
   }
 
   /**
@@ -299,8 +311,7 @@ export class SessionStore extends EventEmitter {
     const condition = isStored() ? 'exists' : unstored
     const saved = this.#save(id, { write, condition, isPerRequest }, async (keys, last) => {
       if (condition === 'exists' || isStored()) return keys.replace(id, last)
-      const isReplacement = this.#regenerating.has(request as object)
-      await keys.upsert(id, last, this.#room, { isReplacement })
+      await keys.upsert(id, last, this.#room, this.#claims.get(request as object) ?? 'new')
       // A save without time to live stores nothing, so a later one may still create the session.
       if (request !== undefined && write.ttlSeconds > 0) this.#storedIds.set(session, id)
       return true
