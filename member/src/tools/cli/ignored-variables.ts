@@ -30,15 +30,18 @@ export function describeIgnoredVariables(
 ): readonly string[] {
   const read = variablesReadBy(command)
   const ofArchive = archiveVariables(chooseArchive(environment['RAFTBASE_ARCHIVE'] ?? ''))
-  const isInClientPod =
-    'KUBERNETES_SERVICE_HOST' in environment && 'RAFTBASE_ENDPOINTS' in environment
+  // Any other command could act on another cluster than the one that these variables name.
+  const needsNoConnection =
+    /^(archive|backup|snapshot) /.test(command.name) &&
+    'KUBERNETES_SERVICE_HOST' in environment &&
+    'RAFTBASE_ENDPOINTS' in environment
   const ignored = Object.keys(environment).filter((field) => {
     const [capitals, value] = [field.toUpperCase(), unwrap(environment[field] ?? '')]
     if (!capitals.startsWith(ENVIRONMENT_PREFIX) || value === '' || read.includes(field))
       return false
     if (field === IMAGE_DATA_DIR.field && value === IMAGE_DATA_DIR.value) return false
     if (isInInstance(environment) && OF_INSTANCE.test(field)) return false
-    if (isInClientPod && OF_CONNECTION.test(field)) return false
+    if (needsNoConnection && OF_CONNECTION.test(field)) return false
     // A backup that seems to be encrypted and is not still needs its warning.
     if (ofArchive.includes(field) && field !== 'RAFTBASE_ENCRYPTION_KEY_FILE') return false
     return !OF_ARCHIVER.test(field) && !isForeignVariable(capitals)

@@ -5,6 +5,8 @@ import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { parseLocalPath } from '../../../../member/src/server/backup/location.ts'
+import { COMMAND_TABLE } from '../../../../member/src/tools/cli/commands.ts'
+import { describeIgnoredVariables } from '../../../../member/src/tools/cli/ignored-variables.ts'
 import {
   backup,
   ID,
@@ -110,13 +112,15 @@ test('a variable that is not read is named without its value, and the command st
   expect(await endOf('snapshot', 'verify', file)).toMatch(/^0 .*warning: RAFTBASE_BACKUP_LOCATION/)
 })
 
-test('the variables with which a pod reaches its cluster cause no warning in that pod', async () => {
+test('the variables with which a pod reaches its cluster cause no warning in its storage commands', async () => {
   vi.stubEnv('RAFTBASE_ENDPOINTS', UNREACHABLE)
   vi.stubEnv('RAFTBASE_USER', 'root')
   vi.stubEnv('KUBERNETES_SERVICE_HOST', undefined)
   expect(await endOf('archive', 'status', './a')).toContain('RAFTBASE_USER: ignored')
   vi.stubEnv('KUBERNETES_SERVICE_HOST', '127.0.0.1')
   expect(await endOf('archive', 'status', './a')).not.toContain('ignored')
+  const recover = COMMAND_TABLE.commands.find(({ name }) => name === 'recover')!
+  expect(describeIgnoredVariables(recover, process.env).join()).toContain('RAFTBASE_ENDPOINTS')
 })
 
 test('the variables for storage, keys and retention are read', async () => {
