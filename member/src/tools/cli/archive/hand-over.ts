@@ -25,6 +25,8 @@ export function runHandOver(command: Command, argv: readonly string[]): Promise<
 
 function describe({ timeline, exists, replaced }: Result): string {
   if (replaced.length === 0) return `${timeline} is the only history, and goes on.\n`
-  const when = exists ? '' : ', as soon as its store runs and has uploaded a base'
-  return `${timeline} replaces ${replaced.join(' and ')}${when}. Nothing was deleted.\n`
+  const choice = `${timeline} replaces ${replaced.join(' and ')}`
+  if (exists) return `${choice}. Nothing was deleted.\n`
+  return `${choice}, as soon as its store runs and has uploaded a base. Nothing was deleted.
+The archive does not have ${timeline} yet. If you meant another timeline, repeat the command with its name: only the last choice counts.\n`
 }
