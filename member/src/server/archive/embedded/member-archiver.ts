@@ -229,7 +229,7 @@ export class MemberArchiver {
     const report = archiver && withRemedies(archiver.report(), caution)
     this.health = this.#tracker.update(report, others)
     // The remedy for a lag points at the storage, which is not to blame in these cases. After a
-    // crash, a new leader inherits the downtime as lag until its first file is stored.
+    // crash, a new leader inherits the downtime as lag, so it first gets time to catch up.
     const isNewLeader = nowMs - (this.#leadingSinceMs ?? nowMs) < LAG_SECONDS_MAX * 1000
     const lag =
       this.#isReplaced || archiver?.isLockedOut || isNewLeader ? 0 : (report?.lagSeconds ?? 0)
