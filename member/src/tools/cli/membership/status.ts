@@ -99,9 +99,10 @@ async function statusWithInstances(
 ): Promise<Printed> {
   const { cluster = null, endpoints } = instances
   const problems = [...instances.problems, ...warnings]
+  const running = reportsOf(instances.contacts).flatMap((one) => (one.member && one.memberId) ?? [])
   let members: readonly MemberRow[] = []
   try {
-    if (endpoints.length > 0) members = (await readRows(client)).map(withHealthOfSpare)
+    if (endpoints.length > 0) members = (await readRows(client, running)).map(withHealthOfSpare)
   } catch (error) {
     if (isAuthRefusal(error)) throw error
     problems.push(`the members are not shown, because none responds: ${reasonOf(error)}`)
@@ -144,8 +145,14 @@ function withHealthOfSpare(row: MemberRow): MemberRow {
   return isSpare ? { ...row, health: 'ok', reason: null } : row
 }
 
-/** Rejects if no endpoint responds. Any other member may be unreachable. */
-async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
+/**
+ * Rejects if no endpoint responds. Any other member may be unreachable. An instance loads its REST
+ * API for the first request, so a member that is known to be `running` gets the command's whole time.
+ */
+export async function readRows(
+  cluster: ClusterClient,
+  running: readonly string[] = [],
+): Promise<readonly MemberRow[]> {
   let nodes: readonly Node[]
   try {
     nodes = (await cluster.nodes()).nodes
@@ -156,7 +163,12 @@ async function readRows(cluster: ClusterClient): Promise<readonly MemberRow[]> {
     return describeMembers(parked)
   }
   const results = await Promise.all(
-    nodes.map(async (node) => ({ node, ...(await fetchStatus(cluster.members, node)) })),
+    nodes.map(async (node) => {
+      const first = await fetchStatus(cluster.members, node)
+      const isRetried = first.status === undefined && running.includes(node.id) && cluster.hasTime
+      const result = isRetried ? await fetchStatus(cluster.members, node, cluster.leftMs) : first
+      return { node, ...result }
+    }),
   )
   if (results.every(({ status }) => status !== undefined)) return describeMembers(results)
   // The given endpoints may reach members whose advertised URLs do not work, for example through a
@@ -208,12 +220,16 @@ interface StatusResult {
  * Returns the status from the first URL that responds as this member. An address may have been
  * reassigned to another member.
  */
-async function fetchStatus(client: MemberClient, node: Node): Promise<StatusResult> {
+async function fetchStatus(
+  client: MemberClient,
+  node: Node,
+  timeoutMs?: number,
+): Promise<StatusResult> {
   let reason = 'has not published its API address'
   let hasMoved = false
   for (const url of node.apiUrls) {
     try {
-      const status = await client.status(url)
+      const status = await client.status(url, timeoutMs)
       if (status.memberId === node.id) return { status, reason: undefined }
       reason = `${url} belongs to another member`
       hasMoved = true
