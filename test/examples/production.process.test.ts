@@ -118,7 +118,10 @@ test('the program loses nothing in a restart, a crash of all and the loss of all
   pods[0] = await startPod(platform, 1)
   await expectKept('first')
 
-  await Promise.all(pods.map((pod) => pod.kill()))
+  await Promise.all(pods.slice(1).map((pod) => pod.kill()))
+  const refused = await fetch(`${pods[0].url}/orders/refused`, { method: 'POST' })
+  expect(refused.status, 'the status of an order without a majority').toBe(503)
+  await pods[0].kill()
   pods = await startAll()
   await expectKept('first')
 
