@@ -56,7 +56,7 @@ and one message per follower.
 
 Under overload, a member applies backpressure. In \`make nightly-faults TESTS=overload\`, three members that can serve 290
 requests per second receive ten times as many for a minute. They keep their full rate and reject the rest, half of them
-within 0.13 s and 99% within 0.69 s.`
+within 0.13 s and 99% within 0.69 s. This was measured on raftbase 0.3.0.`
 
 const COMMANDS = `\`\`\`sh
 make bench                                    # every measure, in about three hours
