@@ -6,7 +6,7 @@ import type { InitialMember } from '../../../lib/contracts/identity.ts'
 import { type ErrorCode, hasCode, RaftbaseError } from '../../../lib/errors.ts'
 import { type Prng, SeededPrng } from '../../../lib/prng.ts'
 import { type Identity, memberIdOf } from '../store/node/identity.ts'
-import type { ClusterQueryResponse } from '../store/transport/bootstrap-query.ts'
+import type { FoundCluster } from '../store/node/start/join-plan.ts'
 import { Member } from '../store/node/member.ts'
 import type { DataDirectoryStatus } from '../store/node/types.ts'
 import { MembershipSource } from '../store/node/start/membership-source.ts'
@@ -58,7 +58,7 @@ export interface SimMemberOptions {
   readonly findClusters: (
     asking: SimMember,
     asked: readonly InitialMember[],
-  ) => Promise<readonly ClusterQueryResponse[]>
+  ) => Promise<readonly FoundCluster[]>
   readonly settings: NodeSettings
   readonly diskSpeed: DiskSpeed
   readonly turnMs: number

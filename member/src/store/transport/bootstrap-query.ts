@@ -43,7 +43,6 @@ export interface ClusterView {
   readonly level?: number
 }
 
-/** A cluster's membership, as one of its members reports it. */
 export interface ClusterQueryResponse extends ClusterView {
   readonly clusterId: string
 }

@@ -11,12 +11,32 @@ import {
 } from '../../../../../lib/contracts/identity.ts'
 import { type StateMachine, whyNameTooLong } from '../../apply/state-machine.ts'
 import type { MemberId } from '../../../wire/raft-types.ts'
-import type { ClusterQueryResponse } from '../../transport/bootstrap-query.ts'
 import { type Identity, memberIdOf } from '../identity.ts'
 import { awaitingReplacement } from './lost-disk-errors.ts'
 import type { ConfiguredStart, StartPlan } from './start-plan.ts'
 
-type FoundMember = ClusterQueryResponse['members'][number]
+/** A cluster's membership, as one of its members reports it. */
+export interface FoundCluster {
+  readonly clusterId: string
+  readonly epoch: number
+  readonly members: readonly {
+    readonly id: MemberId
+    readonly name: string
+    readonly role: 'voter' | 'learner'
+    readonly peerUrls: readonly string[]
+    /** True if the member has published its attributes. */
+    readonly hasStarted: boolean
+  }[]
+  /**
+   * The token is sent only while a member that was added without a name has not started, because
+   * that member was not given it.
+   */
+  readonly token?: string
+  /** The feature level. Releases up to 0.2.0 leave it out. */
+  readonly level?: number
+}
+
+type FoundMember = FoundCluster['members'][number]
 
 export type JoinPlan = Exclude<StartPlan, { readonly type: 'join' }>
 
@@ -30,7 +50,7 @@ const INCARNATION_MAX = 1000
 export function describeCluster(
   { members, confState, membershipEpoch, level }: StateMachine,
   token?: string,
-): Omit<ClusterQueryResponse, 'clusterId'> | undefined {
+): Omit<FoundCluster, 'clusterId'> | undefined {
   if (members.size === 0) return undefined
   const isAwaited = [...members.values()].some(({ name }) => name === '')
   return {
@@ -49,7 +69,7 @@ export function describeCluster(
 
 export function planJoin(
   configured: ConfiguredStart,
-  responses: readonly ClusterQueryResponse[],
+  responses: readonly FoundCluster[],
   path: string,
 ): JoinPlan {
   const { name, initialCluster } = configured
@@ -85,11 +105,7 @@ function isUnnamedAt(member: FoundMember, { advertisePeerUrls }: ConfiguredStart
   return isWaiting && member.peerUrls.some((url) => advertisePeerUrls.includes(url))
 }
 
-function planNamed(
-  configured: ConfiguredStart,
-  cluster: ClusterQueryResponse,
-  path: string,
-): JoinPlan {
+function planNamed(configured: ConfiguredStart, cluster: FoundCluster, path: string): JoinPlan {
   const { name, token, advertisePeerUrls } = configured
   const named = cluster.members.filter((member) => member.name === name)
   const own = named.find((member) => member.role === 'learner' && !member.hasStarted)
@@ -124,7 +140,7 @@ function planNamed(
  */
 function planUnnamed(
   configured: ConfiguredStart,
-  cluster: ClusterQueryResponse,
+  cluster: FoundCluster,
   own: FoundMember,
 ): JoinPlan {
   const { name, advertisePeerUrls, learnersMax } = configured
@@ -158,7 +174,7 @@ function planUnnamed(
 }
 
 function start(
-  { clusterId, members }: ClusterQueryResponse,
+  { clusterId, members }: FoundCluster,
   own: Omit<Identity, 'clusterId' | 'initialCluster'>,
 ): JoinPlan {
   return {
@@ -182,7 +198,7 @@ const PRINTED_LIST =
 
 /** Compares the lists by URLs alone, and describes a difference in etcd's words. */
 function listDifferenceOf(
-  { members }: ClusterQueryResponse,
+  { members }: FoundCluster,
   { initialCluster }: ConfiguredStart,
 ): string | undefined {
   const given = new Set(initialCluster.flatMap(({ peerUrls }) => peerUrls))
@@ -195,11 +211,7 @@ function noMatch({ id, peerUrls }: FoundMember): string {
   return `PeerURLs: no match found for existing member (${id}, [${peerUrls.join(' ')}])`
 }
 
-function refuseList(
-  configured: ConfiguredStart,
-  { members }: ClusterQueryResponse,
-  why: string,
-): JoinPlan {
+function refuseList(configured: ConfiguredStart, { members }: FoundCluster, why: string): JoinPlan {
   const accepted = describeList(members)
   return refuse('CONFIG_INVALID', `error validating peerURLs ${accepted}: ${why}`, {
     reason: 'peerUrls',
@@ -227,7 +239,7 @@ const SAME_LIST =
 
 /** Two incarnations of one name count once: the one whose disk was lost, and its replacement. */
 function differenceOf(
-  { members }: ClusterQueryResponse,
+  { members }: FoundCluster,
   { initialCluster, name, advertisePeerUrls }: ConfiguredStart,
 ): string | undefined {
   const urls = new Map<string, Set<string>>()

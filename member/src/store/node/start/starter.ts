@@ -18,8 +18,7 @@ import {
   lacksWitnesses,
 } from './bootstrap-decision.ts'
 import type { MemberHost } from '../host.ts'
-import type { ClusterQueryResponse } from '../../transport/bootstrap-query.ts'
-import { planJoin } from './join-plan.ts'
+import { type FoundCluster, planJoin } from './join-plan.ts'
 import type { Identity } from '../identity.ts'
 import type { Member } from '../member.ts'
 import type { DataDirectoryStatus } from '../types.ts'
@@ -70,9 +69,7 @@ interface StarterOptions {
    * Asks these members for their cluster's membership, and returns the responses that arrive in
    * time.
    */
-  readonly findClusters: (
-    members: readonly InitialMember[],
-  ) => Promise<readonly ClusterQueryResponse[]>
+  readonly findClusters: (members: readonly InitialMember[]) => Promise<readonly FoundCluster[]>
   readonly openMember: (options: OpenMemberOptions) => Promise<Member>
   /**
    * Called when the member and the process must end: the disk failed, an invariant was violated, or

@@ -4,8 +4,11 @@
 import { describe, expect, test } from 'vitest'
 import { unnamedIdOf } from '../../../../../lib/contracts/identity.ts'
 import { memberIdOf } from '../../../../../member/src/store/node/identity.ts'
-import { type JoinPlan, planJoin } from '../../../../../member/src/store/node/start/join-plan.ts'
-import type { ClusterQueryResponse } from '../../../../../member/src/store/transport/bootstrap-query.ts'
+import {
+  type FoundCluster,
+  type JoinPlan,
+  planJoin,
+} from '../../../../../member/src/store/node/start/join-plan.ts'
 import {
   BASE_START,
   type ConfiguredStart,
@@ -18,10 +21,8 @@ const url = (name: string): string => `http://${name}:2380`
 
 function member(
   name: string,
-  changed: Partial<ClusterQueryResponse['members'][number]> & {
-    readonly incarnation?: number
-  } = {},
-): ClusterQueryResponse['members'][number] {
+  changed: Partial<FoundCluster['members'][number]> & { readonly incarnation?: number } = {},
+): FoundCluster['members'][number] {
   const { incarnation = 1, ...rest } = changed
   const id = memberIdOf(TOKEN, name, incarnation)
   return { id, name, role: 'voter', peerUrls: [url(name)], hasStarted: true, ...rest }
@@ -30,12 +31,12 @@ function member(
 const INITIAL_MEMBERS = [member('n1'), member('n2'), member('n3')]
 const NEW = member('n4', { role: 'learner', hasStarted: false })
 
-function cluster(changed: Partial<ClusterQueryResponse> = {}): ClusterQueryResponse {
+function cluster(changed: Partial<FoundCluster> = {}): FoundCluster {
   return { clusterId: CLUSTER_ID, epoch: 9, members: [...INITIAL_MEMBERS, NEW], ...changed }
 }
 
 function join(
-  answers: readonly ClusterQueryResponse[],
+  answers: readonly FoundCluster[],
   { name = 'n4', names = ['n1', 'n2', 'n3', 'n4'], token = TOKEN, peerUrl = '' } = {},
 ): JoinPlan {
   const configured: ConfiguredStart = {

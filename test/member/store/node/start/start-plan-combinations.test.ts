@@ -6,8 +6,11 @@ import { clusterIdOf, DEFAULT_TOKEN, unnamedIdOf } from '../../../../../lib/cont
 import { StateMachine } from '../../../../../member/src/store/apply/state-machine.ts'
 import { identityOf } from '../../../../../member/src/store/node/identity.ts'
 import { isMembersOwn } from '../../../../../member/src/store/node/snapshots/restore.ts'
-import { describeCluster, planJoin } from '../../../../../member/src/store/node/start/join-plan.ts'
-import type { ClusterQueryResponse } from '../../../../../member/src/store/transport/bootstrap-query.ts'
+import {
+  describeCluster,
+  type FoundCluster,
+  planJoin,
+} from '../../../../../member/src/store/node/start/join-plan.ts'
 import { refuseMisplaced } from '../../../../../member/src/store/node/start/misplaced-data.ts'
 import { initialMembershipOf } from '../../../../../member/src/store/node/start/recovery.ts'
 import { ReplayedTail } from '../../../../../member/src/store/node/start/replayed-tail.ts'
@@ -183,7 +186,7 @@ describe('under a membership file', () => {
 })
 
 describe('a member that was added without a name', () => {
-  type Found = ClusterQueryResponse['members'][number]
+  type Found = FoundCluster['members'][number]
   const initialMember: Found = { ...at('a'), id: OWN.memberId, role: 'voter', hasStarted: true }
   const waiting = (host: string, id: MemberId): Found => ({
     ...at(host),

@@ -7,7 +7,7 @@ import type { RaftbaseError } from '../../../../../lib/errors.ts'
 import { createLogger } from '../../../../../lib/telemetry/logger.ts'
 import { SeededPrng } from '../../../../../lib/prng.ts'
 import type { PeerKnowledge } from '../../../../../member/src/store/node/start/bootstrap-decision.ts'
-import type { ClusterQueryResponse } from '../../../../../member/src/store/transport/bootstrap-query.ts'
+import type { FoundCluster } from '../../../../../member/src/store/node/start/join-plan.ts'
 import { MemberHost } from '../../../../../member/src/store/node/host.ts'
 import { identityOf } from '../../../../../member/src/store/node/identity.ts'
 import { Member } from '../../../../../member/src/store/node/member.ts'
@@ -37,7 +37,7 @@ const CONFIGURED: ConfiguredStart = {
 async function setUp(options: {
   readonly configured?: Partial<ConfiguredStart>
   readonly answers?: readonly PeerKnowledge[]
-  readonly cluster?: ClusterQueryResponse
+  readonly cluster?: FoundCluster
 }) {
   const fs = new MemoryFileSystem()
   await fs.makeDirectory(DIRECTORY)
