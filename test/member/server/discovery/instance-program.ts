@@ -46,7 +46,10 @@ async function watch(): Promise<void> {
   }
 }
 
-cluster.events.on('change', ({ isReady }) => console.log(`ready ${isReady}`))
+// The upgrade tests also run this program on 0.5.0, which has no events.
+if ('events' in cluster) {
+  cluster.events.on('change', ({ isReady }) => console.log(`ready ${isReady}`))
+}
 watch().catch(fail)
 if (manner !== 'unhandled') {
   cluster.lock(key, ({ signal }) => once(signal, 'abort'), { ttlSeconds: 60 }).catch(fail)
