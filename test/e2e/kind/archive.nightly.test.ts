@@ -1,6 +1,6 @@
 // Runs the drill "Get deleted keys back" with an encrypted archive on a real S3 server. TLS and users
-// are turned on under the running archiver. Then the bucket is taken away, and a second cluster
-// is restored from a ReadWriteOnce claim after its RaftCluster is gone.
+// are turned on under the running archiver. Then the bucket hangs and is taken away, and a second
+// cluster is restored from a ReadWriteOnce claim after its RaftCluster is gone.
 
 import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
@@ -9,13 +9,15 @@ import { hasS3Server, S3_BUCKET, S3_KEYS, S3_SERVER } from '../../support/s3-ser
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { drill } from '../support/drills.ts'
 import { apply, kubectl, listObjects } from '../support/kubectl.ts'
+import { PodProcess } from '../support/pod-process.ts'
 import { condition, RaftCluster } from '../support/raft-cluster.ts'
 import { namespaceOf } from '../support/run.ts'
-import { startS3Pod, stopS3Pod } from '../support/s3-pod.ts'
+import { S3_POD, startS3Pod, stopS3Pod } from '../support/s3-pod.ts'
 
 const NAMESPACE = namespaceOf('archive')
 const IN = `--namespace=${NAMESPACE}`
 const STEP_MS_MAX = 150_000
+const RECOVERY_MS_MAX = 45_000
 const POLL = { timeout: 60_000, interval: 1000 }
 const DRILL = 'Get deleted keys back'
 
@@ -31,8 +33,8 @@ function change(name: string, spec: object): Promise<string> {
   return kubectl(['patch', 'raftcluster', name, IN, '--type=merge', '-p', JSON.stringify({ spec })])
 }
 
-async function archiveIs(cluster: RaftCluster, reason: string) {
-  return cluster.shows(`ArchiveHealthy to say ${reason}`, STEP_MS_MAX, (seen) => {
+async function archiveIs(cluster: RaftCluster, reason: string, timeoutMs = STEP_MS_MAX) {
+  return cluster.shows(`ArchiveHealthy to say ${reason}`, timeoutMs, (seen) => {
     const found = condition(seen, 'ArchiveHealthy')
     return found?.reason === reason && found.observedGeneration === seen.metadata.generation
   })
@@ -97,6 +99,20 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
   test('deleted keys come back from history, from the archive, and in a new cluster', async () => {
     const printed = await drill(NAMESPACE, DRILL, { step: 1 })
     expect(printed.match(/^paid$/gm)).toHaveLength(3)
+  })
+
+  test('the condition clears soon after a bucket that hung answers again', async () => {
+    const bucket = await PodProcess.of(NAMESPACE, S3_POD, 's3')
+    await bucket.freeze()
+    try {
+      await demo.shows('a request that timed out', STEP_MS_MAX, (seen) => {
+        const found = condition(seen, 'ArchiveHealthy')
+        return found?.reason === 'ArchiveLate' && found.message.includes('STORAGE_UNREACHABLE')
+      })
+    } finally {
+      await bucket.thaw()
+    }
+    await archiveIs(demo, 'Archiving', RECOVERY_MS_MAX)
   })
 
   test('an unreachable bucket causes a condition and an event, and the cluster stays ready', async () => {

@@ -33,11 +33,11 @@ export class PodProcess {
     this.#network = where.network
   }
 
-  /** Finds the process of the pod's first container, which must be running. */
-  static async of(namespace: string, name: string): Promise<PodProcess> {
+  /** Finds the process of the named or first container, which must be running. */
+  static async of(namespace: string, name: string, container?: string): Promise<PodProcess> {
     const pod = await getObject<PodObject>(namespace, 'pod', name)
     const node = pod?.spec.nodeName
-    const [, id] = /^containerd:\/\/(.+)/.exec(containerOf(pod)?.containerID ?? '') ?? []
+    const [, id] = /^containerd:\/\/(.+)/.exec(containerOf(pod, container)?.containerID ?? '') ?? []
     if (node === undefined || id === undefined) throw new Error(`${name} does not run`)
     const { info } = JSON.parse(await onNode(node, ['crictl', 'inspect', id])) as Inspected
     const network = info.runtimeSpec.linux.namespaces.find(({ type }) => type === 'network')?.path
@@ -87,7 +87,7 @@ function dialling(port: number): readonly string[] {
   return ['--protocol', 'tcp', '--destination-port', String(port), '--syn']
 }
 
-/** Returns the status of a pod's first container, including how its previous run ended. */
-export function containerOf(pod: PodObject | undefined) {
-  return pod?.status.containerStatuses?.[0]
+/** Returns the status of a pod's named or first container, including how its previous run ended. */
+export function containerOf(pod: PodObject | undefined, name?: string) {
+  return pod?.status.containerStatuses?.find((one) => name === undefined || one.name === name)
 }

@@ -65,6 +65,7 @@ export interface PodObject {
     readonly phase: string
     readonly conditions?: readonly { readonly type: string; readonly status: string }[]
     readonly containerStatuses?: readonly {
+      readonly name: string
       readonly restartCount: number
       readonly containerID?: string
       readonly lastState?: { readonly terminated?: { readonly exitCode: number } }

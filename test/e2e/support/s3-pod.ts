@@ -10,7 +10,7 @@ import { S3_BUCKET, S3_KEYS } from '../../support/s3-server.ts'
 import { apply, kubectl } from './kubectl.ts'
 import { RUN } from './run.ts'
 
-const NAME = 'storage'
+export const S3_POD = 'storage'
 const IMAGE = 'raftbase/test-s3:latest'
 const [S3_PORT, LIST_PORT] = [7070, 8000]
 const DAY_MS = 24 * 3_600_000
@@ -34,34 +34,34 @@ export async function startS3Pod(
   await bringImage(program)
   const validity = { notBeforeMs: Date.now() - DAY_MS, notAfterMs: Date.now() + DAY_MS }
   const ca = createCa({ commonName: 'storage authority', ...validity })
-  const host = `${NAME}.${namespace}.svc`
-  const request = { commonName: NAME, usages: ['server'], hosts: [host], ...validity } as const
+  const host = `${S3_POD}.${namespace}.svc`
+  const request = { commonName: S3_POD, usages: ['server'], hosts: [host], ...validity } as const
   const { certificate, key } = issueCertificate(request, ca)
-  const head = { apiVersion: 'v1', metadata: { name: NAME, labels: { app: NAME } } }
+  const head = { apiVersion: 'v1', metadata: { name: S3_POD, labels: { app: S3_POD } } }
   // The Service is headless, because a cluster IP would route to the pod only some seconds later.
   const items = [
     { ...head, kind: 'Secret', stringData: { 'tls.crt': certificate, 'tls.key': key } },
     {
       ...head,
       kind: 'Service',
-      spec: { clusterIP: 'None', selector: { app: NAME }, ports: [{ port: S3_PORT }] },
+      spec: { clusterIP: 'None', selector: { app: S3_POD }, ports: [{ port: S3_PORT }] },
     },
     { ...head, kind: 'Pod', spec: podSpec() },
   ]
   await apply(namespace, { apiVersion: 'v1', kind: 'List', items })
-  const wait = ['wait', 'pod', NAME, '-n', namespace, '--for=condition=Ready', '--timeout=90s']
+  const wait = ['wait', 'pod', S3_POD, '-n', namespace, '--for=condition=Ready', '--timeout=90s']
   await kubectl(wait, { timeoutMs: 100_000 })
   return { endpoint: `https://${host}:${S3_PORT}`, caCertificate: ca.certificate }
 }
 
 /** The SHA-256 of each backup in the bucket, by its key. */
 export async function storedFiles(namespace: string): Promise<Readonly<Record<string, string>>> {
-  const path = `/api/v1/namespaces/${namespace}/pods/${NAME}:${LIST_PORT}/proxy/`
+  const path = `/api/v1/namespaces/${namespace}/pods/${S3_POD}:${LIST_PORT}/proxy/`
   return JSON.parse(await kubectl(['get', '--raw', path])) as Record<string, string>
 }
 
 export async function stopS3Pod(namespace: string): Promise<void> {
-  await kubectl(['delete', 'pod', NAME, '-n', namespace, '--ignore-not-found', '--wait=false'])
+  await kubectl(['delete', 'pod', S3_POD, '-n', namespace, '--ignore-not-found', '--wait=false'])
 }
 
 async function bringImage(program: string): Promise<void> {
@@ -129,7 +129,7 @@ function podSpec(): object {
       { name: 'data', emptyDir: {} },
       { name: 'bucket', emptyDir: {} },
       { name: 'meta', emptyDir: {} },
-      { name: 'tls', secret: { secretName: NAME } },
+      { name: 'tls', secret: { secretName: S3_POD } },
     ],
   }
 }
