@@ -1,5 +1,5 @@
 // The space and time that BullMQ's jobs take on a real member. The figures of docs/library/adapters/bullmq.md are
-// what this file prints. RAFTBASE_JOBS and RAFTBASE_BACKLOG shorten it, but a member's memory and disk
+// what this file prints. RAFTBASE_TEST_JOBS and RAFTBASE_TEST_BACKLOG shorten it, but a member's memory and disk
 // take 140,000 jobs to reach their level, which must happen in the first half of the run.
 
 import { execFile } from 'node:child_process'
@@ -19,8 +19,8 @@ import { endpointsOf, startMembers } from './support/members.ts'
 
 vi.setConfig({ testTimeout: 1_800_000 })
 
-const JOBS = Number(process.env['RAFTBASE_JOBS'] ?? 1_000_000)
-const BACKLOG = Number(process.env['RAFTBASE_BACKLOG'] ?? 100_000)
+const JOBS = Number(process.env['RAFTBASE_TEST_JOBS'] ?? 1_000_000)
+const BACKLOG = Number(process.env['RAFTBASE_TEST_BACKLOG'] ?? 100_000)
 const MIB = 2 ** 20
 const BULK = 500
 /** As JSON, this takes 100 bytes. */

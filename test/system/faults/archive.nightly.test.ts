@@ -26,7 +26,7 @@ import {
 import { sleep } from './support/duration.ts'
 import { ELECTION_MS, FaultRun } from './support/fault-run.ts'
 
-const KILLS = Number(process.env['RAFTBASE_ARCHIVE_KILLS'] ?? 100)
+const KILLS = Number(process.env['RAFTBASE_TEST_ARCHIVE_KILLS'] ?? 100)
 const MIB = 2 ** 20
 const SEGMENT_MIB = 64
 const BUCKET_BYTES = 32 * MIB

@@ -14,7 +14,7 @@ import { sleep } from './support/duration.ts'
 import { PATIENCE_MS } from './support/fault-run.ts'
 import { statusOf } from './support/status-watch.ts'
 
-const KEYS = Number(process.env['RAFTBASE_BULK_KEYS'] ?? (IS_NIGHTLY ? 1_000_000 : 30_000))
+const KEYS = Number(process.env['RAFTBASE_TEST_BULK_KEYS'] ?? (IS_NIGHTLY ? 1_000_000 : 30_000))
 const TXN_KEYS = 1000
 /** Two heartbeat intervals. Garbage collection accounts for most of what remains. */
 const STALL_MS_MAX = 200

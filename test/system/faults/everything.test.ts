@@ -1,7 +1,7 @@
 // Combines everything (F57): random faults under load, with small snapshots and a small log.
 // Meanwhile an operator changes the membership, replaces lost disks, moves members to other peer
 // URLs, rewrites configuration files, transfers leadership and finalizes. It takes a few seconds in
-// CI. RAFTBASE_FAULT_SECONDS extends it to minutes or a night, and SEED selects other faults.
+// CI. RAFTBASE_TEST_FAULT_SECONDS extends it to minutes or a night, and SEED selects other faults.
 
 import { expect, test, vi } from 'vitest'
 import { IS_NIGHTLY, SEED } from '../../support/nightly.ts'
@@ -11,7 +11,7 @@ import { FaultRun } from './support/fault-run.ts'
 import { Nemesis } from './support/nemesis.ts'
 import { Operations } from './support/operations.ts'
 
-const SECONDS = Number(process.env['RAFTBASE_FAULT_SECONDS'] ?? (IS_NIGHTLY ? 60 : 5))
+const SECONDS = Number(process.env['RAFTBASE_TEST_FAULT_SECONDS'] ?? (IS_NIGHTLY ? 60 : 5))
 /** A run with fewer kinds of faults is not a real mix. */
 const KINDS_MIN = 4
 

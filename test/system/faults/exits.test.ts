@@ -15,7 +15,7 @@ import { statusOf } from './support/status-watch.ts'
 /**
  * How often the nightly run visits each failpoint in each role. Every round has its own cluster.
  */
-const ROUNDS = IS_NIGHTLY ? Number(process.env['RAFTBASE_FAULT_ROUNDS'] ?? 1) : 1
+const ROUNDS = IS_NIGHTLY ? Number(process.env['RAFTBASE_TEST_FAULT_ROUNDS'] ?? 1) : 1
 
 vi.setConfig({ testTimeout: IS_NIGHTLY ? 1_500_000 + 300_000 * ROUNDS : 400_000 })
 

@@ -1,5 +1,5 @@
-// Launches Chromium for the console's tests, from RAFTBASE_CHROMIUM or the PATH. If
-// RAFTBASE_SCREENSHOTS names a directory, the tests save screenshots there.
+// Launches Chromium for the console's tests, from RAFTBASE_TEST_CHROMIUM or the PATH. If
+// RAFTBASE_TEST_SCREENSHOTS names a directory, the tests save screenshots there.
 
 import { join } from 'node:path'
 import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core'
@@ -12,9 +12,10 @@ const NAMES = ['chromium', 'chromium-browser', 'google-chrome']
 export const WAIT_MS_MAX = DEADLINE_MS
 
 export const CHROMIUM =
-  process.env['RAFTBASE_CHROMIUM'] ?? NAMES.map(findProgram).find((path) => path !== undefined)
+  process.env['RAFTBASE_TEST_CHROMIUM'] ?? NAMES.map(findProgram).find((path) => path !== undefined)
 
-if (CHROMIUM === undefined) unavailable('the console', 'install chromium, or set RAFTBASE_CHROMIUM')
+if (CHROMIUM === undefined)
+  unavailable('the console', 'install chromium, or set RAFTBASE_TEST_CHROMIUM')
 
 /** Chromium heeds only the last such list, so this one has to repeat what matters of Playwright's. */
 const DISABLED_FEATURES = [
@@ -81,7 +82,7 @@ export async function expectNoSidewaysScrolling(page: Page): Promise<void> {
 }
 
 export async function screenshot(page: Page, name: string): Promise<void> {
-  const directory = process.env['RAFTBASE_SCREENSHOTS']
+  const directory = process.env['RAFTBASE_TEST_SCREENSHOTS']
   if (directory === undefined) return
   await page.screenshot({ path: join(directory, `${name}.png`), fullPage: true })
 }
