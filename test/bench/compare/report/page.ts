@@ -54,9 +54,9 @@ and one message per follower.
 | One request at a time | The fsync, and waking each member's event loop several times. V8 also needs thousands of requests to optimize the code. | Use a disk with low fsync latency. The fsync stays off the event loop, so that a slow disk cannot stop heartbeats. |
 | Large values | Checksums, page faults for new memory, and disk bandwidth. | Run with the [Node.js flags](../operate/memory.md#nodejs-flags), and compact regularly. |
 
-Under overload, a member applies backpressure. In \`make nightly-faults TESTS=overload\`, three members that can serve 290
+Under overload, a member applies backpressure. In \`make nightly-faults TESTS=overload\`, three members that can serve 270
 requests per second receive ten times as many for a minute. They keep their full rate and reject the rest, half of them
-within 0.13 s and 99% within 0.69 s. This was measured on raftbase 0.3.0.`
+within 0.25 s and 99% within 0.77 s. This is the slower of two rounds, measured on raftbase 0.7.0.`
 
 const COMMANDS = `\`\`\`sh
 make bench                                    # every measure, in about three hours
