@@ -126,7 +126,7 @@ async function underLoad(cluster: ConnectedCluster, change: () => Promise<unknow
 /** Returns the spec of the first RaftCluster in a manifest or a page of the manual. */
 function specIn(path: string): object {
   const text = readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
-  const [first] = parseAllDocuments(/^```yaml\n([^]*?)^```$/m.exec(text)?.[1] ?? text)
+  const [first] = parseAllDocuments(/^```yaml\n(apiVersion[^]*?)^```$/m.exec(text)?.[1] ?? text)
   return (first!.toJS() as { readonly spec: object }).spec
 }
 
