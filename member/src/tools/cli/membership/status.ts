@@ -166,7 +166,8 @@ export async function readRows(
     nodes.map(async (node) => {
       const first = await fetchStatus(cluster.members, node)
       const isRetried = first.status === undefined && running.includes(node.id) && cluster.hasTime
-      const result = isRetried ? await fetchStatus(cluster.members, node, cluster.leftMs) : first
+      const perUrlMs = cluster.leftMs / node.apiUrls.length
+      const result = isRetried ? await fetchStatus(cluster.members, node, perUrlMs) : first
       return { node, ...result }
     }),
   )
