@@ -71,6 +71,9 @@ test('a cluster that starts beside its successor refuses writes until it is chos
   expect(await lease('keepalive')).not.toContain('"TTL"')
   expect(await (await put(member)).text()).toContain('another cluster has replaced this one')
   expect(await verdict()).toBe(true)
+  const mistyped = `${timeline.startsWith('1') ? 2 : 1}${timeline.slice(1)}`
+  const mistake = await archive.command('hand-over', [`--timeline=${mistyped}`])
+  expect(mistake.stdout).toContain(`The archive does not have ${mistyped} yet.`)
   expect((await archive.command('hand-over', [`--timeline=${timeline}`])).code).toBe(0)
   const archiver = await archive.follow(operated.cluster, CONTINUABLE)
   await archiver.reports('the choice', ({ isReplaced }) => isReplaced === false)
