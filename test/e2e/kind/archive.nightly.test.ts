@@ -112,7 +112,8 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     } finally {
       await bucket.thaw()
     }
-    await archiveIs(demo, 'Archiving', RECOVERY_MS_MAX)
+    const seen = await archiveIs(demo, 'Archiving', RECOVERY_MS_MAX)
+    expect(condition(seen, 'ArchiveHealthy')?.status).toBe('True')
   })
 
   test('an unreachable bucket causes a condition and an event, and the cluster stays ready', async () => {
