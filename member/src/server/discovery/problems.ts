@@ -54,8 +54,13 @@ export function problemsOf(situation: Situation): readonly Problem[] {
   const { contacts, self, cluster } = situation
   if (!situation.isSurveyed || (self?.phase ?? 'running') !== 'running') return []
   const all = reportsOf(contacts, self).filter((one) => one === self || !one.isHeldBack)
-  const wait = cluster === undefined ? all.find((one) => one.archiveWait)?.archiveWait : undefined
-  if (wait !== undefined) return [archiveWaitProblem(wait)]
+  const waiting = cluster === undefined ? [self, ...all].find((one) => one?.archiveWait) : undefined
+  if (waiting !== undefined) {
+    const problem = archiveWaitProblem(waiting.archiveWait!)
+    if (waiting === self) return [problem]
+    // The cause may be a setting that only that instance has, such as outdated credentials.
+    return [{ ...problem, message: `${waiting.program} reports: ${problem.message}` }]
+  }
   const restored = all.find((one) => one.awaitsBase && (cluster ?? one.cluster) === one.cluster)
   if (restored !== undefined) {
     const message = `the restored cluster serves once ${restored.program} has uploaded its data to the archive: if this lasts, read the warnings there`
