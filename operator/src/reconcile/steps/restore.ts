@@ -350,7 +350,7 @@ function run(
   const hint = `it needs ${version}, and a member's memory in spec.resources`
   const cause = result === undefined ? `${why ?? 'its pods are gone'}; ${hint}` : why
   return failed(
-    `Job ${name} failed: ${cause}. It is tried again after ${RESTORE_RETRY_SECONDS} s, or when it is deleted`,
+    `Job ${name} failed: ${cause}. It is tried again after ${RESTORE_RETRY_SECONDS} s, or when you delete the Job`,
   )
 }
 
