@@ -5,7 +5,7 @@
 import { flushCompileCache, registerHooks } from 'node:module'
 
 const TARGET = new URL('../../member/src/store/apply/request.ts', import.meta.url).href
-const PLACE = 'export const FEATURE_LEVEL = 4\n'
+const PLACE = 'export const FEATURE_LEVEL = 5\n'
 
 // Node.js saves its compile cache on exit, but tests kill their members.
 setInterval(flushCompileCache, 1000).unref()
@@ -16,6 +16,6 @@ registerHooks({
     if (url !== TARGET) return loaded
     const source = Buffer.from(loaded.source as Uint8Array).toString('utf8')
     if (source.split(PLACE).length !== 2) throw new Error(`${url} does not have ${PLACE}`)
-    return { ...loaded, source: source.replace(PLACE, 'export const FEATURE_LEVEL = 5\n') }
+    return { ...loaded, source: source.replace(PLACE, 'export const FEATURE_LEVEL = 6\n') }
   },
 })

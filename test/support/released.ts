@@ -20,6 +20,7 @@ export const RELEASES = {
   '0.4.0': '65445972',
   '0.5.0': 'f7af7130',
   '0.6.0': '650eb995',
+  '0.7.0': '8c8bd50c',
 } as const
 
 export interface Released {

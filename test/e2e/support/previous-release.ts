@@ -3,10 +3,11 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { VERSION } from '../../../member/src/version.ts'
 import { runCommand } from '../../support/command.ts'
 import { RELEASES } from '../../support/released.ts'
 
-const version = '0.6.0'
+const version = '0.7.0'
 
 export const PREVIOUS = {
   version,
@@ -20,6 +21,9 @@ export const PREVIOUS = {
 
 /** Calls `use` with a temporary directory that holds the release's sources. */
 export async function withPreviousSources(use: (sources: string) => Promise<void>): Promise<void> {
+  if (PREVIOUS.images.member.endsWith(`:${VERSION}`)) {
+    throw new Error(`the images of ${version} would replace today's; raise the version first`)
+  }
   const directory = await mkdtemp(join(tmpdir(), `raftbase-${version}-`))
   try {
     const script = `set -o pipefail; git archive ${RELEASES[version]} | tar -x -C "$0"`

@@ -15,7 +15,7 @@ function own<T extends { close(): Promise<void> }>(object: T): T {
   return object
 }
 
-test.for(['0.5.0', '0.6.0'] as const)(
+test.for(['0.5.0', '0.6.0', '0.7.0'] as const)(
   'programs of %s and of today complete each job of one queue once',
   async (version, { skip }) => {
     const release = (await checkOutRelease(version)) ?? skip()

@@ -13,8 +13,10 @@ import { type MemberProcess, ProcessCluster } from '../../support/process-cluste
 import { checkOutRelease } from '../../support/released.ts'
 import type { Report } from './support/ledger-program.ts'
 
-const FEATURE_LEVELS = { '0.3.0': 2, '0.4.0': 3, '0.5.0': 4, '0.6.0': 4 }
-const VERSIONS = IS_NIGHTLY ? (['0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const) : (['0.6.0'] as const)
+const FEATURE_LEVELS = { '0.3.0': 2, '0.4.0': 3, '0.5.0': 4, '0.6.0': 4, '0.7.0': 4 }
+const VERSIONS = IS_NIGHTLY
+  ? (['0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'] as const)
+  : (['0.7.0'] as const)
 const ROUNDS_PER_PROCESS = 5
 
 vi.setConfig({ testTimeout: 480_000 })

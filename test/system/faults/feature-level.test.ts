@@ -76,40 +76,40 @@ test('the feature level is raised once all members support it, and then the olde
     // The level that all members support is in force automatically, unless the newer version
     // started first.
     await vi.waitFor(
-      async () => expect(await finalize(n1, { level: 4 })).toMatchObject({ status: 200 }),
+      async () => expect(await finalize(n1, { level: 5 })).toMatchObject({ status: 200 }),
       {
         timeout: PATIENCE_MS,
       },
     )
-    await agreed(run, { inForce: 4, known: [5, 5, 4] })
+    await agreed(run, { inForce: 5, known: [6, 6, 5] })
     // The refusal names the member that lacks the level, also when the older member serves the
     // request.
     for (const via of [n1, n3]) {
       const refused = { status: 409, code: 'LEVEL_UNSUPPORTED', members: ['n3'] }
-      expect(await finalize(via, { level: 5 })).toMatchObject(refused)
+      expect(await finalize(via, { level: 6 })).toMatchObject(refused)
     }
     if (IS_NIGHTLY) {
       await switchVersion(run, n2, { version: THIS, signal: 'SIGKILL' })
-      await agreed(run, { inForce: 4, known: [5, 4, 4] })
+      await agreed(run, { inForce: 5, known: [6, 5, 5] })
       await switchVersion(run, n2, { version: NEXT, signal: 'SIGKILL' })
     }
     await switchVersion(run, n3, { version: NEXT, signal: 'SIGKILL' })
-    await agreed(run, { inForce: 4, known: [5, 5, 5] })
+    await agreed(run, { inForce: 5, known: [6, 6, 6] })
 
-    expect(await finalize(n2, {})).toMatchObject({ status: 200, featureLevel: 5 })
-    expect(await finalize(n3, { level: 5 })).toMatchObject({ status: 200, featureLevel: 5 })
-    await agreed(run, { inForce: 5, known: [5, 5, 5] })
+    expect(await finalize(n2, {})).toMatchObject({ status: 200, featureLevel: 6 })
+    expect(await finalize(n3, { level: 6 })).toMatchObject({ status: 200, featureLevel: 6 })
+    await agreed(run, { inForce: 6, known: [6, 6, 6] })
 
     expect(await run.cluster.kill(n3, 'SIGTERM')).toBe(0)
     const from = n3.output.length
     n3.environment = THIS
     const ended = new Promise((resolve) => run.cluster.start(n3).once('exit', resolve))
     expect(await ended).toBe(1)
-    expect(n3.output.slice(from)).toMatch(/"code":"PROTOCOL_MISMATCH".*"level":5,"known":4/)
+    expect(n3.output.slice(from)).toMatch(/"code":"PROTOCOL_MISMATCH".*"level":6,"known":5/)
     await run.waitForAcknowledged(50)
     n3.environment = NEXT
     run.cluster.start(n3)
     await run.ready(n3)
-    await agreed(run, { inForce: 5, known: [5, 5, 5] })
+    await agreed(run, { inForce: 6, known: [6, 6, 6] })
   })
 })

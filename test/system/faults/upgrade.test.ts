@@ -18,7 +18,7 @@ import { FaultRun } from './support/fault-run.ts'
 
 vi.setConfig({ testTimeout: 480_000 })
 
-const RELEASED = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'] as const
+const RELEASED = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'] as const
 const VERSIONS = IS_NIGHTLY ? RELEASED : RELEASED.slice(-1)
 
 async function switchVersion(

@@ -18,6 +18,7 @@ const KINDS = {
   nothing: undefined,
   user: undefined,
   root: undefined,
+  compact: undefined,
 } as const satisfies Record<AccessRule['needs'], unknown>
 
 /** These calls stay open or wait by design. A batch is counted through the calls in it. */

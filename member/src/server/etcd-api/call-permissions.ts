@@ -5,7 +5,7 @@
 import type { Need } from '../../store/apply/state-machine.ts'
 import type { AuthRefusal, Principal } from '../../store/auth/auth-store.ts'
 import { METHOD_RULES } from '../../store/auth/permission-table.ts'
-import { type Credentials, OWN_WORK, ROOT, USER } from '../../store/node/auth-node.ts'
+import { COMPACT, type Credentials, OWN_WORK, ROOT, USER } from '../../store/node/auth-node.ts'
 import type { ServingMember } from '../../store/node/facade.ts'
 import type { Call } from '../../net/grpc/connection.ts'
 
@@ -28,7 +28,8 @@ export class CallPermissions {
   refusalOfMethod(): AuthRefusal | undefined {
     if (!this.#access.isEnabled) return undefined
     const needs = METHOD_RULES.get(this.#call.path)?.needs ?? 'root'
-    return needs === 'nothing' ? undefined : this.refusalOf(needs === 'root' ? ROOT : USER)
+    if (needs === 'nothing') return undefined
+    return this.refusalOf(needs === 'root' ? ROOT : needs === 'compact' ? COMPACT : USER)
   }
 
   /** Checks `need` against the local state. Returns undefined if the caller has the permission. */

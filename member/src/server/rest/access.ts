@@ -10,6 +10,7 @@ import type { MemberNode } from '../../store/node/facade.ts'
 import { verifiedCommonName } from '../../net/tls/common-name.ts'
 import {
   type AuthNode,
+  COMPACT,
   type Principal,
   type Need,
   OWN_WORK,
@@ -113,6 +114,7 @@ export class RequestAccess {
 function needOf({ rule, encodedKey, query }: AccessRequest): Need {
   const { needs } = rule
   if (needs === 'root') return ROOT
+  if (needs === 'compact') return COMPACT
   if (needs === 'user' || needs === 'nothing') return USER
   try {
     if (needs === 'readPrefix') {
@@ -146,6 +148,7 @@ const DENIAL_MESSAGES: Readonly<Record<AccessRule['needs'], string>> = {
   nothing: NO_ROLE,
   user: NO_ROLE,
   root: 'only a user with the role root may do this',
+  compact: 'only a user with the role root or, from feature level 5, raftbase-compact may compact',
   readKey: 'no role of the user may read this key: root can grant it',
   writeKey:
     'no role of the user may write this key, or read it for a condition or an increment: root can grant it',

@@ -2,20 +2,22 @@
 // read against the state that it reads.
 
 import { unreachable } from '../../../../lib/assert.ts'
-import type {
-  AuthRefusal,
-  AuthStore,
-  Principal,
-  KeyRange,
-  UserPermissions,
+import {
+  type AuthRefusal,
+  type AuthStore,
+  COMPACT_ROLE,
+  type Principal,
+  type KeyRange,
+  type UserPermissions,
 } from '../auth/auth-store.ts'
 import type { PutRequest, Store, TxnOp, TxnRequest } from '../mvcc/store.ts'
-import { type Need, operationOf } from './operations.ts'
+import { COMPACT_ROLE_LEVEL, type Need, operationOf } from './operations.ts'
 import type { RequestBody } from './request.ts'
 
 export interface AuthorizationState {
   readonly auth: Omit<AuthStore, 'apply'>
   readonly store: Pick<Store, 'areLeasedKeysCovered'>
+  readonly level: number
 }
 
 /**
@@ -23,7 +25,7 @@ export interface AuthorizationState {
  * authentication is off.
  */
 export function refusalOfNeed(
-  { auth, store }: AuthorizationState,
+  { auth, store, level }: AuthorizationState,
   caller: Principal | undefined,
   need: Need,
 ): AuthRefusal | undefined {
@@ -32,9 +34,12 @@ export function refusalOfNeed(
   if (auth.isVoid(caller)) return 'oldRevision'
   if (need.type === 'user') return undefined
   const permissions = auth.permissionsOf(caller.user)
-  if (need.type === 'root') {
+  if (need.type === 'root' || need.type === 'compact') {
     if (permissions.isRoot) return undefined
-    return auth.users.has(caller.user) ? 'permissionDenied' : 'userNotFound'
+    const roles = auth.users.get(caller.user)?.roles
+    if (roles === undefined) return 'userNotFound'
+    const isRoleEnough = need.type === 'compact' && level >= COMPACT_ROLE_LEVEL
+    return isRoleEnough && roles.includes(COMPACT_ROLE) ? undefined : 'permissionDenied'
   }
   const isOld = caller.isPinned === true && caller.revision < auth.revision
   if (isOld && need.type !== 'leases') return 'oldRevision'
@@ -65,7 +70,7 @@ class KeyAuthorizer {
     this.#store = store
   }
 
-  allows(need: Exclude<Need, { type: 'user' | 'root' }>): boolean {
+  allows(need: Exclude<Need, { type: 'user' | 'root' | 'compact' }>): boolean {
     if (need.type === 'txn') return this.#allowsTxn(need.txn)
     if (need.type !== 'leases') return this.#permissions[need.type].covers(need)
     for (const id of need.ids) if (!this.#allowsLease(id, need.use)) return false

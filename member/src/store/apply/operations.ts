@@ -23,6 +23,8 @@ export const TRIM_LEVEL = 2
 export const DEADLINE_LEVEL = 3
 /** Batches and client sessions need this level. */
 export const BATCH_LEVEL = 4
+/** From this level on, the role `raftbase-compact` allows compactions. */
+export const COMPACT_ROLE_LEVEL = 5
 
 /** A lease counts as this many bytes against the quota. */
 export const LEASE_COST_BYTES = 64
@@ -140,6 +142,8 @@ export type Need =
   /** Any user that a token or a certificate has authenticated. */
   | { readonly type: 'user' }
   | { readonly type: 'root' }
+  /** The role `root` or the role `raftbase-compact`. */
+  | { readonly type: 'compact' }
   | ({ readonly type: 'read' | 'write' } & KeyRange)
   /** The permissions for the guards and both branches of a transaction. */
   | { readonly type: 'txn'; readonly txn: TxnRequest }
@@ -148,6 +152,7 @@ export type Need =
 
 const USER: Need = { type: 'user' }
 const ROOT: Need = { type: 'root' }
+const COMPACT: Need = { type: 'compact' }
 /** A login that is too old for any key fails a whole batch, so that its client logs in again. */
 export const BATCH_NEED: Need = { type: 'txn', txn: { compares: [], success: [], failure: [] } }
 
@@ -210,7 +215,7 @@ const OPERATIONS: {
     costBytes: () => 0,
     need: () => BATCH_NEED,
   },
-  compaction: { level: () => 0, whenCorrupt: 'refused', costBytes: () => 0, need: () => ROOT },
+  compaction: { level: () => 0, whenCorrupt: 'refused', costBytes: () => 0, need: () => COMPACT },
   trimHistory: {
     level: () => TRIM_LEVEL,
     whenCorrupt: 'refused',

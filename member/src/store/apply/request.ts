@@ -77,7 +77,7 @@ export type {
  * the record of a member is below it. Likewise, a file format that an older version cannot read is
  * written only from such a level on.
  */
-export const FEATURE_LEVEL = 4
+export const FEATURE_LEVEL = 5
 
 /** From this level on, the state has a time, a lineage and a revision table. */
 export const TIME_LEVEL = 2

@@ -20,7 +20,7 @@ import {
 
 export { isValidRange, type KeyRange, type Permission, PERMISSION_TYPES } from './permissions.ts'
 export type { AuthChange, AuthRefusal, AuthState, Principal } from './records.ts'
-export { ROOT_NAME } from './records.ts'
+export { COMPACT_ROLE, ROOT_NAME } from './records.ts'
 
 /** The limit for all users and roles together, because every snapshot has them in its header. */
 export const AUTH_BYTES_MAX = 8 * 1024 * 1024

@@ -4,7 +4,7 @@
 
 export interface AccessRule {
   /** The last three require a user whose roles cover the keys that the request names. */
-  readonly needs: 'nothing' | 'user' | 'root' | 'readKey' | 'writeKey' | 'readPrefix'
+  readonly needs: 'nothing' | 'user' | 'root' | 'compact' | 'readKey' | 'writeKey' | 'readPrefix'
   /**
    * The credential that suffices over REST instead, at a member that the operator runs. The status
    * requires nothing there: the operator may have no certificate, and must still see the status if
@@ -101,7 +101,7 @@ const TABLE = [
   },
   { needs: 'root', operatorPresents: 'certificate', rest: ['finalize'] },
   { needs: 'root', operatorPresents: 'certificate', rest: ['activateMachine'] },
-  { needs: 'root', rest: ['compact'], methods: kv('Compact') },
+  { needs: 'compact', rest: ['compact'], methods: kv('Compact') },
   { needs: 'root', rest: ['getSnapshot', 'getLog'], methods: maintenance('Snapshot') },
   { needs: 'root', methods: maintenance('Hash', 'HashKV', 'Defragment', 'Downgrade') },
   { needs: 'root', rest: ['getUsage'] },

@@ -8,6 +8,9 @@ import type { Permission } from './permissions.ts'
  */
 export const ROOT_NAME = 'root'
 
+/** The role with this name lets its users compact the history. */
+export const COMPACT_ROLE = 'raftbase-compact'
+
 export interface User {
   readonly name: string
   /** The bcrypt hash. If it is empty, no password matches. */

@@ -13,6 +13,7 @@ export type Need = NeedOfState
 
 export const USER: Need = { type: 'user' }
 export const ROOT: Need = { type: 'root' }
+export const COMPACT: Need = { type: 'compact' }
 
 /** The caller of a member's own work: probes, compactions and lease expiry. */
 export const OWN_WORK: Principal = { user: '', revision: 0, isOwn: true }

@@ -58,7 +58,7 @@ test.runIf(process.platform === 'linux')(
   },
 )
 
-test.for(['0.5.0', '0.6.0'] as const)(
+test.for(['0.5.0', '0.6.0', '0.7.0'] as const)(
   'instances form a cluster with those of %s, replace them, and are rolled back [nightly]',
   async (version, { skip }) => {
     const release = (await checkOutRelease(version)) ?? skip()

@@ -24,7 +24,7 @@ async function loseAllDisks(platform: Platform, options: typeof CURRENT): Promis
   await platform.expectNothingLost()
 }
 
-test.for(['0.5.0', '0.6.0'] as const)(
+test.for(['0.5.0', '0.6.0', '0.7.0'] as const)(
   'instances of %s upgrade, and roll back even after an automatic restore [nightly]',
   { timeout: 480_000 },
   async (version, { skip }) => {

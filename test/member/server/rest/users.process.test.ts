@@ -5,6 +5,12 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import {
+  ACCEPTED,
+  DENIED,
+  Login as GrpcLogin,
+} from '../../../system/etcd-api/support/auth-client.ts'
+import { EtcdClient } from '../../../system/etcd-api/support/etcd-client.ts'
 import { ask } from '../../../system/etcd-api/support/http-client.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { ProcessCluster } from '../../../support/process-cluster.ts'
@@ -162,6 +168,27 @@ test.each(['Basic', 'Basic !!!', `Basic ${btoa('root')}`, `Basic ${btoa(':x')}`,
     expect(JSON.parse(body)).toMatchObject({ status: 401, field: 'authorization' })
   },
 )
+
+test('the role raftbase-compact allows compactions over REST, JSON and gRPC', async () => {
+  const token = await admin.tokenOf(await admin.addUser('compactor', []))
+  const url = `http://127.0.0.1:${cluster.members[0]!.clientPort}`
+  const client = new EtcdClient(url)
+  onTestFinished(() => client.close())
+  const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
+  const post = async (target: string, revision: number) =>
+    (await fetch(target, { method: 'POST', headers, body: JSON.stringify({ revision }) })).status
+  const compact = async () => [
+    await post(`${api}/v1/compaction`, 1),
+    await post(`${url}/v3/kv/compaction`, 2),
+    await new GrpcLogin(client.grpc, token).try('KV/Compact', { revision: 3 }),
+  ]
+  await send('PUT /v1/kv/motto', ROOT)
+  expect(await compact()).toEqual([403, 403, DENIED])
+  await admin.call('role/add', { name: 'raftbase-compact' })
+  await admin.call('user/grant', { user: 'compactor', role: 'raftbase-compact' })
+  expect(await compact()).toEqual([200, 200, ACCEPTED])
+  expect(await send('GET /v1/snapshot', headers)).toBe(403)
+})
 
 test('streams end without further events when their user loses the permission (X10)', async () => {
   const login = await admin.addUser('reader', [{ may: 'READ', prefix: 'news/' }])

@@ -92,6 +92,29 @@ test('a trim needs feature level 2, and permission to write its whole prefix', (
   expect(machine.store.trimmed.prefixes).toEqual([Uint8Array.from(PUT.key)])
 })
 
+test('the role raftbase-compact allows a compaction from feature level 5, and nothing else', () => {
+  const { machine, app } = enabled()
+  const compaction = { type: 'compaction', revision: 1 } as const
+  const role = 'raftbase-compact'
+  change(machine, { action: 'addRole', role })
+  change(machine, { action: 'grantRole', user: 'app', role })
+  apply(machine, { type: 'memberAttributes', ...MEMBER, level: 5 })
+  apply(machine, { type: 'finalize', level: 4, epoch: undefined }, ROOT)
+  expect(apply(machine, compaction, app)).toBe('permissionDenied')
+  apply(machine, { type: 'finalize', level: 5, epoch: undefined }, ROOT)
+  expect(apply(machine, compaction, app)).toBe('done')
+  const others: RequestBody[] = [
+    { ...PUT, key: Buffer.from('other') },
+    { type: 'trimHistory', prefix: Buffer.from('other'), revision: 1 },
+    { type: 'raiseRevision', revision: 9 },
+    { type: 'alarm', action: 'raise', memberId: ID, alarm: 'NOSPACE' },
+    { type: 'auth', change: { action: 'addRole', role: 'other' } },
+  ]
+  for (const request of others) expect(apply(machine, request, app)).toBe('permissionDenied')
+  change(machine, { action: 'revokeRole', user: 'app', role })
+  expect(apply(machine, compaction, app)).toBe('permissionDenied')
+})
+
 test('administration is refused to anonymous callers and users, and allowed to the member itself', () => {
   const { machine, app } = enabled()
   const requests: RequestBody[] = [

@@ -31,6 +31,7 @@ const NEEDS: Readonly<Record<AccessRule['needs'], string>> = {
   nothing: 'no credentials',
   user: 'any user',
   root: 'the role root',
+  compact: 'the role root or raftbase-compact',
   readKey: 'permission to read the key',
   writeKey: 'permission to write the key, and to read it if the write is conditional',
   readPrefix: 'permission to read every key with the prefix',

@@ -57,7 +57,7 @@ function users(): AuthStore {
 
 function scene(signedTokens?: SignedTokens) {
   const clock = new ManualTimers()
-  const state = { auth: users(), store: new Store() }
+  const state = { auth: users(), store: new Store(), level: 4 }
   const world = { hasLeader: true, hashes: 0, whileHashing: (): void => undefined }
   const reads: PromiseWithResolvers<void>[] = []
   const requests = {
