@@ -193,13 +193,15 @@ onLoneServer(
       expect(await as('').try('Auth/UserList')).toBe(USER_EMPTY)
     })
 
-    test('the JSON gateway refuses a certificate with a common name', async () => {
+    test('the JSON gateway takes the user from a certificate, which etcd refuses', async () => {
       await as('root').asRoot()
       const request = { ...tlsOptionsFor('root'), method: 'POST', body: '{"key":"YQ=="}' }
-      expect(await ask(`${url()}/v3/kv/range`, request)).toMatchObject({
+      const refusal = {
         status: 400,
         body: 'CommonName of client sending a request against gateway will be ignored and not used as expected\n',
-      })
+      }
+      const expected = server.isEtcd ? refusal : { status: 200 }
+      expect(await ask(`${url()}/v3/kv/range`, request)).toMatchObject(expected)
     })
   },
 )

@@ -281,6 +281,7 @@ function openClient(
   const service = createClientServer({
     ...(listenClientHttp.length === 0 ? {} : { only: isHttp ? 'http' : 'grpc' }),
     hasGateway: config.hasGateway,
+    isEtcd: config.isEtcd,
     node: host,
     grpc,
     log,

@@ -28,7 +28,7 @@ import type { JsonRoute } from './json-routes.ts'
 /** One HTTP request and its response, in any HTTP version. */
 export interface Exchange {
   readonly headers: IncomingHttpHeaders
-  /** The common name of the client's certificate. The gateway does not use it as a user name. */
+  /** The common name of the client's certificate, which names the user unless a token does. */
   readonly commonName?: string | undefined
   /**
    * True if a web page could read responses with credentials that its browser adds automatically.
@@ -147,6 +147,10 @@ export class JsonCall implements Call {
 
   get account(): Account | undefined {
     return this.#exchange.account
+  }
+
+  get commonName(): string | undefined {
+    return this.#exchange.commonName
   }
 
   header(name: string): string | undefined {

@@ -18,6 +18,8 @@ export interface JsonGatewayOptions {
   readonly grpc: Pick<GrpcServer, 'accept' | 'messageBytesMax' | 'budget' | 'isAuthEnabled'>
   readonly log: Pick<Logger, 'error'>
   readonly pages: Pages
+  /** True for `raftbase etcd`, whose gateway takes no user from a certificate, as etcd's does not. */
+  readonly isEtcd?: boolean | undefined
   /** This caches the JSON of messages that several calls are sent. */
   readonly lines?: SharedLines
 }
@@ -33,17 +35,32 @@ export function serveAsJson(
 ): boolean {
   if (!isJsonPath(target.path)) return false
   const route = admittedRoute(target, exchange, options)
-  if (route !== undefined) serveJson(exchange, route, callOptions(options))
+  if (route === undefined) return true
+  const commonName = usableCommonName(exchange, options)
+  serveJson({ ...exchange, commonName }, route, callOptions(options))
   return true
+}
+
+/**
+ * Returns the common name if it may name the user. A browser presents its certificate for any page,
+ * so a page of another origin needs a token, even if `-cors` names it.
+ */
+export function usableCommonName(
+  { commonName, headers }: Exchange,
+  { isEtcd, pages }: JsonGatewayOptions,
+): string | undefined {
+  if (commonName === undefined || isEtcd === true) return undefined
+  return pages.isForeign(headers) ? undefined : commonName
 }
 
 /** Returns the route of a request, or responds with a refusal and returns undefined. */
 export function admittedRoute(
   target: JsonTarget,
   exchange: Exchange,
-  { grpc, pages }: JsonGatewayOptions,
+  { grpc, pages, isEtcd = false }: JsonGatewayOptions,
 ): JsonRoute | undefined {
-  if (exchange.commonName !== undefined && grpc.isAuthEnabled) {
+  const hasCommonName = exchange.commonName !== undefined
+  if (isEtcd && hasCommonName && grpc.isAuthEnabled) {
     exchange.body.resume()
     const length = String(COMMON_NAME_IGNORED.length)
     exchange.begin(400, { 'content-type': 'text/plain; charset=utf-8', 'content-length': length })
@@ -56,7 +73,8 @@ export function admittedRoute(
     return undefined
   }
   try {
-    pages.check(exchange.headers, exchange)
+    const { headers, exposesCredentials = hasCommonName && !isEtcd } = exchange
+    pages.check(headers, { exposesCredentials })
   } catch (error) {
     if (!hasCode(error, 'ORIGIN_REFUSED')) throw error
     const hint = 'to allow the page, name its origin in -cors'

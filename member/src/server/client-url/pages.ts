@@ -2,6 +2,7 @@
 // and which host names this member accepts without TLS.
 
 import type { IncomingHttpHeaders } from 'node:http'
+import { hasCode } from '../../../../lib/errors.ts'
 import type { ShortResponse } from '../../../../lib/net/simple-server.ts'
 import { refuseForeignPage } from '../../net/listener/foreign-page.ts'
 
@@ -44,13 +45,25 @@ export class Pages {
 
   /**
    * Throws ORIGIN_REFUSED for a page of another origin that is not allowed. In CORS, `*` lets no
-   * page read with the browser's credentials. Browsers do not enforce that for WebSockets.
+   * page read with the browser's credentials. Browsers do not enforce that for WebSockets, and a
+   * write needs no response.
    */
   check(headers: IncomingHttpHeaders, { exposesCredentials = false } = {}): void {
     const { corsOrigins, advertiseClientUrls } = this.#options
     if (corsOrigins.includes(ANY) && !exposesCredentials) return
     if (this.#allowedOrigin(headers.origin) !== undefined) return
     refuseForeignPage(headers, () => advertiseClientUrls)
+  }
+
+  /** True for a request of a page of another origin, whether or not that origin is allowed. */
+  isForeign(headers: IncomingHttpHeaders): boolean {
+    try {
+      refuseForeignPage(headers, () => this.#options.advertiseClientUrls)
+      return false
+    } catch (error) {
+      if (hasCode(error, 'ORIGIN_REFUSED')) return true
+      throw error
+    }
   }
 
   /**

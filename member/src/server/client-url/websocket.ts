@@ -12,7 +12,12 @@ import type { ByteBudget } from '../../net/budget/byte-budget.ts'
 import { TOO_MANY_REQUESTS } from '../../net/grpc/status.ts'
 import { verifiedCommonName } from '../../net/tls/common-name.ts'
 import { type Exchange, JsonCall } from './json-call.ts'
-import { admittedRoute, callOptions, type JsonGatewayOptions } from './json-gateway.ts'
+import {
+  admittedRoute,
+  callOptions,
+  type JsonGatewayOptions,
+  usableCommonName,
+} from './json-gateway.ts'
 
 /** A browser cannot set headers, so it offers the subprotocols `Bearer` and its token. */
 const BEARER = 'Bearer'
@@ -45,7 +50,8 @@ export function serveWebSocket(
 ): void {
   const { socket, headers, url = '/' } = request
   const { budget, messageBytesMax } = options.grpc
-  const route = admittedRoute({ method: 'POST', ...parseTarget(url) }, handshake(request), options)
+  const opening = handshake(request)
+  const route = admittedRoute({ method: 'POST', ...parseTarget(url) }, opening, options)
   if (route === undefined) {
     socket.destroySoon()
     const deadline = systemTimers.after(options.requestTimeoutMs, () => socket.destroy())
@@ -67,7 +73,8 @@ export function serveWebSocket(
     // The library has closed the WebSocket, with a code that tells the client its mistake.
     webSocket.on('error', () => response.destroy())
     socket.once('close', () => response.destroy())
-    const exchange = { headers: withToken(headers), account, response, begin() {} }
+    const commonName = usableCommonName(opening, options)
+    const exchange = { headers: withToken(headers), commonName, account, response, begin() {} }
     const call = new JsonCall(exchange, route, callOptions(options))
     response.on('drain', () => call.drained()).once('close', () => call.closed())
     webSocket.on('message', (message: Buffer) => call.receivedWhole(message.toString()))
