@@ -91,6 +91,39 @@ export function redateCa(ca: CertificatePair, validity: Validity): CertificatePa
 }
 
 /**
+ * Signs a CA's certificate again with its own key and other dates. Its constraints stay, and so does
+ * its serial number, by which certificates from other tools may name their issuer.
+ */
+export function renewCa(ca: CertificatePair, validity: Validity): CertificatePair {
+  const { name, privateKey } = readIssuer(ca)
+  const [before] = readInside(readOne(new X509Certificate(ca.certificate).raw), TAG.sequence)
+  const fields = readInside(before, TAG.sequence)
+  const [version, serial, , , , , spki] = fields.map(({ bytes }) => bytes)
+  // A self-signed certificate needs no authority key identifier, and an intermediate's is wrong now.
+  const dropped = objectIdentifier(OID.authorityKeyIdentifier)
+  const extensions = readInside(readOne(fields.at(-1)!.content), TAG.sequence)
+    .filter((item) => !readInside(item, TAG.sequence)[0]!.bytes.equals(dropped))
+    .map(({ bytes }) => bytes)
+  const body = sequence(
+    version!,
+    serial!,
+    algorithmOf(privateKey),
+    name,
+    sequence(time(validity.notBeforeMs), time(validity.notAfterMs)),
+    name,
+    spki!,
+    der(contextTag(3), sequence(...extensions)),
+  )
+  return { certificate: signed(body, privateKey), key: ca.key }
+}
+
+/** True if both CAs write the same issuer name and key identifier into what they sign. */
+export function isSameIssuer(one: CertificatePair, other: CertificatePair): boolean {
+  const [left, right] = [readIssuer(one), readIssuer(other)]
+  return left.name.equals(right.name) && left.keyId.equals(right.keyId)
+}
+
+/**
  * Creates the CA whose private key is these 32 secret bytes, so that all who know them have the same
  * CA. With `signer`, the certificate is a cross-certificate: it makes those who trust only `signer`
  * accept what this CA has signed.
@@ -198,12 +231,15 @@ function issue(options: {
       ),
     ),
   )
-  const signature = sign('sha256', body, issuer.privateKey)
-  const certificate = sequence(body, algorithm, bitString(signature))
   return {
-    certificate: pemOf('CERTIFICATE', certificate),
+    certificate: signed(body, issuer.privateKey),
     key: key.privateKey.export({ type: 'pkcs8', format: 'pem' }) as string,
   }
+}
+
+function signed(body: Buffer, privateKey: KeyObject): string {
+  const signature = bitString(sign('sha256', body, privateKey))
+  return pemOf('CERTIFICATE', sequence(body, algorithmOf(privateKey), signature))
 }
 
 /** Throws a TypeError for a key that we do not sign with. */

@@ -361,7 +361,7 @@ describe.runIf(CAN_RUN)("with the chart's permissions", () => {
         secretName: 'signed-authority',
         secretTemplate: { labels: expect.objectContaining({ 'raftbase.io/cluster': 'signed' }) },
         duration: '43800h0m0s',
-        privateKey: { algorithm: 'ECDSA', size: 256, rotationPolicy: 'Always' },
+        privateKey: { algorithm: 'ECDSA', size: 256, rotationPolicy: 'Never' },
         usages: ['digital signature', 'cert sign', 'crl sign'],
         issuerRef: { name: 'company', kind: 'Issuer', group: 'cert-manager.io' },
       })

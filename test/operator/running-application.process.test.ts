@@ -197,12 +197,19 @@ describe.runIf(CAN_RUN)('changes under a running application', { timeout: 900_00
     await demo.kubectl(['create', 'secret', 'generic', 'store-root', '--from-literal=password=a'])
     await demo.apply(specIn('examples/raftcluster.yaml'))
     await demo.shows('it is ready', holds('Ready'))
+    const { type, data } = (await client.get(SECRETS, {
+      namespace: 'production',
+      name: 'demo-ca',
+    }))!
+    const exported = { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'store-ca-key' } }
+    await demo.kubectl(['create', '--filename=-'], JSON.stringify({ ...exported, type, data }))
     await underLoad(await demo.connect(true), async () => {
       await demo.apply(specIn('docs/production.md'))
       await demo.shows('every member is on a new volume', (status) => {
         const hasMoved = status.members?.filter(({ incarnation }) => incarnation === 2).length === 3
         const isOver = hasMoved && status.operation === undefined
-        return isOver && holds('StorageReady')(status) && holds('AuthReady')(status)
+        const types = ['StorageReady', 'AuthReady', 'TLSReady'] as const
+        return isOver && types.every((one) => holds(one)(status))
       })
     })
     expect(demo.pods.startCount).toBeGreaterThanOrEqual(9)

@@ -57,7 +57,7 @@ function namesOf(hosts: readonly string[]): string {
   return hosts.map((host) => `${isIP(host) === 0 ? 'DNS' : 'IP'}:${host}`).join()
 }
 
-function inFolder<T>(
+export function inFolder<T>(
   make: (
     run: (...argv: readonly string[]) => void,
     write: (name: string, text: string) => void,

@@ -210,6 +210,7 @@ function specOf(
   const size = flags.text('storage-size')
   return {
     ...copied,
+    ...(model !== undefined && hasProvidedCa(clusterOf(model)) && { tls: selfManaged(copied.tls) }),
     ...(status?.application?.failed && { application: status.application.proven?.application }),
     replicas: flags.count('replicas', 9) ?? (copied.replicas || status?.hibernatedReplicas) ?? 3,
     // A requested version that was rolled back does not start, so the running one is copied.
@@ -220,6 +221,21 @@ function specOf(
       VERSION,
     ...(size === undefined ? {} : { storage: { ...copied.storage, size } }),
   }
+}
+
+/** The status lists no CA for a cluster whose Secrets hold the members' own certificates. */
+function hasProvidedCa({ spec: { tls }, status: { certificates = [] } }: RaftCluster): boolean {
+  if ((tls?.client ?? tls?.peer)?.source !== 'Secret') return false
+  return certificates.length === 0 || certificates.some(({ role }) => role === 'authority')
+}
+
+/** With the original's CA, every certificate of the copy would also log in to the original. */
+function selfManaged(tls: RaftClusterSpec['tls']): object {
+  const parts = Object.entries(tls ?? {}).map(([use, part]) => [
+    use,
+    defined({ ...part, source: 'SelfManaged', secretRef: undefined }),
+  ])
+  return Object.fromEntries(parts)
 }
 
 function remarksOn(
@@ -245,10 +261,10 @@ function remarksOn(
   }
   remarks.push(`With the spec of ${model.metadata.name}, except for its Services.`)
   const { tls } = clusterOf(model).spec
-  if ((tls?.client ?? tls?.peer)?.source === 'Secret') {
-    remarks.push(
-      'warning: unless the Secrets of spec.tls hold a CA, their certificates need the new names',
-    )
+  if (hasProvidedCa(clusterOf(model))) {
+    remarks.push('With a CA of its own. To share the original CA, edit what --dry-run prints.')
+  } else if ((tls?.client ?? tls?.peer)?.source === 'Secret') {
+    remarks.push('warning: the certificates in the Secrets of spec.tls need the new names')
   }
   return remarks
 }

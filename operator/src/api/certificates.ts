@@ -21,10 +21,16 @@ export interface CertificateFacts {
   readonly notAfter: string
 }
 
+export interface CaCertificateFacts extends CertificateFacts {
+  /** The hash of the CA's name and public key, which a renewal keeps and a rotation changes. */
+  readonly identity: string
+  readonly isSelfSigned: boolean
+}
+
 export interface CaFacts {
-  readonly current: CertificateFacts
+  readonly current: CaCertificateFacts
   /** This CA is trusted, but does not sign yet. */
-  readonly next?: CertificateFacts
+  readonly next?: CaCertificateFacts
   /** This CA is trusted, but no longer signs. */
   readonly previous?: CertificateFacts
 }

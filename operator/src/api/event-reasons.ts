@@ -52,6 +52,8 @@ export const EVENT_REASONS = [
   'CertificateRenewed',
   'CARotationStarted',
   'CARotated',
+  'RotationRefused',
+  'OldCAExpiring',
   'CertificateExpiring',
   'CertificateInvalid',
   'AuthEnabled',

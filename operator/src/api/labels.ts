@@ -25,6 +25,10 @@ export const CONFIG_EPOCH_ANNOTATION = 'raftbase.io/config-epoch'
  * which it was last rotated.
  */
 export const ROTATE_ANNOTATION = 'raftbase.io/rotate-ca'
+/** On the CA's Secret: when the certificates that renewals have replaced expire, with commas. */
+export const OLD_EXPIRIES_ANNOTATION = 'raftbase.io/old-expiries'
+/** On a RaftCluster: no client holds an old CA certificate that expires on or before this date. */
+export const CA_RELOADED_ANNOTATION = 'raftbase.io/ca-reloaded'
 /** On a Secret with a certificate: when its contents last changed. */
 export const CERTIFICATES_SINCE_ANNOTATION = 'raftbase.io/since'
 /** On one of the operator's Secrets: the Secret from which it was copied. */

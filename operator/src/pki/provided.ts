@@ -9,14 +9,21 @@ import { contextTag, objectIdentifier, readInside, readOne, TAG } from '../../..
 import { type Pair, pemOf, readPair as readPairOf, whyWithout } from '../../../lib/pki/pair.ts'
 import { contextProblem } from '../../../lib/tls/context-problem.ts'
 import { isValidFor } from '../../../lib/tls/validation.ts'
-import type { CertificateFacts, ProvidedLeafFacts, ProvidedNeed } from '../api/certificates.ts'
+import type { CaCertificateFacts, ProvidedLeafFacts, ProvidedNeed } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
-import { factsOf, fingerprintOf, parsePair, readCertificates, readField } from './secret-data.ts'
+import {
+  caCertificateFactsOf,
+  factsOf,
+  fingerprintOf,
+  parsePair,
+  readCertificates,
+  readField,
+} from './secret-data.ts'
 
 interface ProvidedCa {
   /** The name of the Secret. */
   readonly secret: string
-  readonly certificate?: CertificateFacts
+  readonly certificate?: CaCertificateFacts
   readonly problem?: string
 }
 
@@ -85,7 +92,7 @@ export function readProvidedCa(secretName: string, secret: KubeObject | undefine
   if (kind !== 'ec' && kind !== 'rsa') {
     return { ...name, problem: 'the key is neither EC nor RSA' }
   }
-  return { ...name, certificate: factsOf(chain[0]) }
+  return { ...name, certificate: caCertificateFactsOf(chain[0]) }
 }
 
 const MISSING = 'there is no such Secret'

@@ -2,11 +2,12 @@
 // format users saved them, and none of the content is trusted.
 
 import { Buffer } from 'node:buffer'
-import type { X509Certificate } from 'node:crypto'
+import { createHash, type X509Certificate } from 'node:crypto'
 import type { CertificatePair } from '../../../lib/pki/certificate.ts'
+import { hasSigned } from '../../../lib/pki/chain.ts'
 import { type CredentialFile, readCredentials } from '../../../lib/pki/credential-file.ts'
 import { type Pair, pemOf, readPair as readPairOf } from '../../../lib/pki/pair.ts'
-import type { CertificateFacts } from '../api/certificates.ts'
+import type { CaCertificateFacts, CertificateFacts } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 
 export function mustReadPair(secret: KubeObject, prefix: string): CertificatePair {
@@ -53,6 +54,14 @@ export function factsOf(certificate: X509Certificate): CertificateFacts {
     notBefore: certificate.validFromDate.toISOString(),
     notAfter: certificate.validToDate.toISOString(),
   }
+}
+
+export function caCertificateFactsOf(ca: X509Certificate): CaCertificateFacts {
+  const key = ca.publicKey.export({ type: 'spki', format: 'der' })
+  // Contrary to its type, an empty subject is undefined.
+  const subject = (ca.subject as string | undefined) ?? ''
+  const identity = createHash('sha256').update(key).update(subject).digest('hex')
+  return { ...factsOf(ca), identity, isSelfSigned: hasSigned(ca, ca) }
 }
 
 /** This is the format in which members report fingerprints. */

@@ -7,14 +7,17 @@ import { X509Certificate } from 'node:crypto'
 import {
   type CertificatePair,
   createCa,
+  isSameIssuer,
   issueCertificate,
   redateCa,
+  renewCa,
 } from '../../../lib/pki/certificate.ts'
 import { hasSigned } from '../../../lib/pki/chain.ts'
 import { pemOf } from '../../../lib/pki/pair.ts'
 import { BACKDATE_MS, type CaFacts, type LeafFacts, type LeafOrder } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
+  caCertificateFactsOf,
   encode,
   factsOf,
   fingerprintOf,
@@ -37,8 +40,8 @@ export function readCa(secret: KubeObject): CaFacts | undefined {
   const next = parsePair(secret, 'next')?.chain[0]
   const [previous] = readCertificates(secret, 'previous.crt')
   return {
-    current: factsOf(current),
-    ...(next === undefined ? {} : { next: factsOf(next) }),
+    current: caCertificateFactsOf(current),
+    ...(next === undefined ? {} : { next: caCertificateFactsOf(next) }),
     ...(previous === undefined ? {} : { previous: factsOf(previous) }),
   }
 }
@@ -85,6 +88,22 @@ export function redatedCa(secret: KubeObject, field: 'tls' | 'next', nowMs: numb
   const notBeforeMs = Math.min(validFromDate.getTime(), nowMs - BACKDATE_MS)
   const notAfterMs = Math.max(validToDate.getTime(), nowMs + CA_LIFETIME_MS)
   return pairFields(field, redateCa(pair, { notBeforeMs, notAfterMs }))
+}
+
+/**
+ * Copies the renewed certificate from `provided`, or signs one. An issuer may have changed the key
+ * identifier, as Go 1.25 did. OpenSSL would take that for another CA, so only the dates are copied.
+ */
+export function renewedCa(
+  secret: KubeObject,
+  order: { readonly field: 'tls' | 'next'; readonly notBefore: string; readonly notAfter: string },
+  provided?: KubeObject,
+): SecretData {
+  const pair = mustReadPair(secret, order.field)
+  const copy = provided && copiedCa(provided)
+  if (copy !== undefined && isSameIssuer(copy, pair)) return pairFields(order.field, copy)
+  const dates = { notBeforeMs: Date.parse(order.notBefore), notAfterMs: Date.parse(order.notAfter) }
+  return pairFields(order.field, renewCa(pair, dates))
 }
 
 export function withoutPrevious(): SecretData {
@@ -142,7 +161,10 @@ export function connectWith(
 }
 
 function copiedOrGenerated(cluster: string, nowMs: number, provided?: KubeObject): CertificatePair {
-  if (provided === undefined) return generateCa(cluster, nowMs)
+  return provided === undefined ? generateCa(cluster, nowMs) : copiedCa(provided)
+}
+
+function copiedCa(provided: KubeObject): CertificatePair {
   const { certificate, key } = mustReadPair(provided, 'tls')
   // The field may also hold the chain up to the root, which must not be trusted here.
   return { certificate: new X509Certificate(certificate).toString(), key }

@@ -209,6 +209,16 @@ type CertificateOrder =
   | { readonly kind: 'promoteAuthority' }
   | { readonly kind: 'forgetPrevious' }
   | { readonly kind: 'redateAuthority'; readonly field: 'tls' | 'next' }
+  /** Gives the CA a certificate with these dates and the same key. */
+  | {
+      readonly kind: 'renewAuthority'
+      readonly field: 'tls' | 'next'
+      readonly notBefore: string
+      readonly notAfter: string
+      /** When the replaced certificates expire. If absent, the record of that stays as it is. */
+      readonly oldExpiries?: readonly string[]
+      readonly from?: string
+    }
   /** `beside` names a Secret whose currently trusted CAs stay trusted as well. */
   | { readonly kind: 'leaf'; readonly leaf: LeafOrder; readonly beside?: string }
   | { readonly kind: 'trust'; readonly beside?: string }

@@ -3,9 +3,11 @@
 // first.
 
 import { unreachable } from '../../../lib/assert.ts'
+import { providedCaSecret } from '../api/certificates.ts'
 import type { KubeObject } from '../api/kube-object.ts'
 import {
   CERTIFICATES_SINCE_ANNOTATION,
+  OLD_EXPIRIES_ANNOTATION,
   ROTATE_ANNOTATION,
   TAKEN_FROM_ANNOTATION,
 } from '../api/labels.ts'
@@ -21,6 +23,7 @@ import {
   promotedCa,
   readCa,
   redatedCa,
+  renewedCa,
   type SecretData,
   trustOf,
   withoutPrevious,
@@ -58,6 +61,7 @@ export function basisOf({ order, secret }: CertificateAction): string | undefine
     case 'promoteAuthority':
     case 'forgetPrevious':
     case 'redateAuthority':
+    case 'renewAuthority':
       return secret
     default:
       return 'beside' in order ? order.beside : undefined
@@ -73,7 +77,12 @@ export function isOutdated(action: CertificateAction, found: FoundSecrets): bool
   }
   if ('given' in order) return given === undefined || !isAsValidated(given, order.given)
   const from = sourceOf(action)
-  return from !== undefined && readProvidedCa(from, given).certificate === undefined
+  if (from === undefined) return false
+  const { certificate } = readProvidedCa(from, given)
+  if (order.kind !== 'renewAuthority') return certificate === undefined
+  // Another key must not take the current one's place without the phases of a rotation.
+  const identity = basis && readCa(basis)?.current.identity
+  return certificate?.identity !== identity || certificate?.notBefore !== order.notBefore
 }
 
 export function contentOf({ order }: CertificateAction, found: FoundSecrets): Written {
@@ -111,11 +120,17 @@ export function contentOf({ order }: CertificateAction, found: FoundSecrets): Wr
       }
     }
     case 'promoteAuthority':
-      return { data: promotedCa(caSecret), annotations: since }
+      return { data: promotedCa(caSecret), annotations: { ...since, ...recordOf([]) } }
     case 'forgetPrevious':
       return { data: withoutPrevious(), annotations: since }
     case 'redateAuthority':
       return { data: redatedCa(caSecret, order.field, nowMs), annotations: since }
+    case 'renewAuthority': {
+      // Once the spec names no source, the renewed CA counts as the operator's own.
+      const mark = providedCaSecret(cluster) === undefined ? UNMARKED : markOf(order.from)
+      const annotations = { ...since, ...mark, ...recordOf(order.oldExpiries) }
+      return { data: renewedCa(caSecret, order, given), annotations }
+    }
     case 'leaf':
     case 'trust': {
       const leaf = order.kind === 'leaf' ? newLeaf(caSecret, order.leaf, nowMs) : {}
@@ -132,12 +147,20 @@ function markOf(from: string | undefined): Readonly<Record<string, string>> {
   return from === undefined ? {} : { [TAKEN_FROM_ANNOTATION]: from }
 }
 
+function recordOf(oldExpiries: readonly string[] | undefined): Written['annotations'] {
+  return oldExpiries === undefined ? {} : { [OLD_EXPIRIES_ANNOTATION]: oldExpiries.join() || null }
+}
+
 const UNMARKED = { [TAKEN_FROM_ANNOTATION]: null } as const
 
 export function eventsOf({ order, secret, why, over }: CertificateAction): readonly PlannedEvent[] {
   const base = { type: 'Normal', action: 'WriteCertificate' } as const
   if ((order.kind === 'leaf' || order.kind === 'redateAuthority') && over !== undefined) {
     const message = `the certificate in Secret ${secret} was reissued: ${why}`
+    return [{ ...base, reason: 'CertificateRenewed', message, occasion: secret }]
+  }
+  if (order.kind === 'renewAuthority') {
+    const message = `the CA in Secret ${secret} keeps its key, and is valid until ${order.notAfter}: ${why}`
     return [{ ...base, reason: 'CertificateRenewed', message, occasion: secret }]
   }
   if (order.kind === 'givenLeaf' && over !== undefined) {

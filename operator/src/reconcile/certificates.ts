@@ -20,6 +20,7 @@ import {
   clusterLabels,
   FIELD_MANAGER,
   isOwnerless,
+  OLD_EXPIRIES_ANNOTATION,
   ownersOf,
   ROTATE_ANNOTATION,
   TAKEN_FROM_ANNOTATION,
@@ -303,9 +304,10 @@ function caFactsOf(
   const facts = parsed.ca(secret)
   const { annotations } = secret.metadata
   const rotatedFor = annotations?.[ROTATE_ANNOTATION]
+  const oldExpiries = annotations?.[OLD_EXPIRIES_ANNOTATION]?.split(',')
   return {
     ...headOf(secret, cluster),
-    ...defined({ facts, rotatedFor }),
+    ...defined({ facts, rotatedFor, oldExpiries }),
     ...takenFrom(secret),
   }
 }

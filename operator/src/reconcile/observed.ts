@@ -10,7 +10,7 @@ import type { BackupHealth } from '../api/backup-health.ts'
 import type { PasswordProblem, RootRecord } from '../api/auth.ts'
 import type {
   CaFacts,
-  CertificateFacts,
+  CaCertificateFacts,
   ProvidedLeafFacts,
   LeafFacts,
   LeafUse,
@@ -353,6 +353,8 @@ export interface TlsObserved {
     readonly facts?: CaFacts
     /** The value of the user's rotation annotation for which the CA was last rotated. */
     readonly rotatedFor?: string
+    /** When the certificates that renewals have replaced expire, in RFC 3339. */
+    readonly oldExpiries?: readonly string[]
     /** The Secret from which the CA was last copied. */
     readonly takenFrom?: string
   }
@@ -365,7 +367,7 @@ export interface TlsObserved {
   /** The contents of the source Secret, if the cluster's CA is provided. */
   readonly given?: {
     readonly secret: string
-    readonly certificate?: CertificateFacts
+    readonly certificate?: CaCertificateFacts
     readonly problem?: string
   }
   /** The contents of the provided Secrets, if they hold member certificates instead of a CA. */

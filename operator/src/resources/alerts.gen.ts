@@ -86,7 +86,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
       },
       {
         "alert": "RaftbaseCertificatesNotRenewed",
-        "expr": "max by (namespace, name) (\n  raftbase_operator_cluster_condition{\n    type=\"TLSReady\",\n    reason=~\"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|Forbidden|NameConflict\"\n  }\n) > 0",
+        "expr": "max by (namespace, name) (\n  raftbase_operator_cluster_condition{\n    type=\"TLSReady\",\n    reason=~\"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|RotationRefused|Forbidden|NameConflict\"\n  }\n) > 0",
         "for": "60m",
         "labels": {
           "severity": "warning"
@@ -108,6 +108,19 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
           "summary": "The {{ $labels.role }} certificate of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is about to expire",
           "description": "Less than a tenth of its lifetime is left. New connections fail once it expires.",
           "runbook_url": "docs/alerts.md#raftbaseclustercertificateexpiring"
+        }
+      },
+      {
+        "alert": "RaftbaseOldCAExpiring",
+        "expr": "max by (namespace, name) (\n  raftbase_operator_cluster_condition{type=\"TLSReady\", reason=\"OldCAExpiring\"}\n) > 0",
+        "for": "10m",
+        "labels": {
+          "severity": "warning"
+        },
+        "annotations": {
+          "summary": "An old CA certificate of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} expires soon",
+          "description": "Clients that have not read the renewed ca.crt will fail. The condition TLSReady gives the date.",
+          "runbook_url": "docs/alerts.md#raftbaseoldcaexpiring"
         }
       },
       {

@@ -34,7 +34,8 @@ export function certificateRequest(cluster: RaftCluster): KubeObject {
       secretName: requestName(name),
       secretTemplate: { labels },
       duration: DURATION,
-      privateKey: { algorithm: 'ECDSA', size: 256, rotationPolicy: 'Always' },
+      // A renewal keeps the key, so it cuts no client off. Deleting the Secret yields a new one.
+      privateKey: { algorithm: 'ECDSA', size: 256, rotationPolicy: 'Never' },
       usages: ['digital signature', 'cert sign', 'crl sign'],
       issuerRef: { ...issuerOf(cluster), group: 'cert-manager.io' },
     },

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { issueCertificate } from '../../../lib/pki/certificate.ts'
+import { testCa } from '../../support/certificates.ts'
 import { hasS3Server, S3_BUCKET, S3_KEYS, S3_SERVER } from '../../support/s3-server.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { JOB_QUEUE_IMAGES } from '../support/job-queue-images.ts'
@@ -32,6 +33,8 @@ const PRODUCTION = parseAllDocuments(MANIFEST)[0]!.toJS()
 const demo = RaftCluster.named(PROD, 'demo', 3)
 const namespaceFor = (name: string): string => (name === 'legacy' ? PROD : `${STORAGE}-${name}`)
 let bucket: Awaited<ReturnType<typeof startS3Pod>>
+/** The CA that the cluster's owner keeps outside Kubernetes. */
+let keptCa: Record<string, string>
 
 function createNamespace(name: string): Promise<void> {
   const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
@@ -56,6 +59,7 @@ async function applyProduction(users = APPLICATIONS.map((name) => userOf(name)))
   const secrets = {
     'store-root': { password: 'a-long-password' },
     'store-archive-key': { key: KEY },
+    'store-ca-key': keptCa,
     s3: {
       AWS_ACCESS_KEY_ID: S3_KEYS.accessKeyId,
       AWS_SECRET_ACCESS_KEY: S3_KEYS.secretAccessKey,
@@ -166,6 +170,7 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server('declared users on kind'))(
       await apply(PROD, README_CLUSTER)
       await demo.becomesReady()
       await startApplication('legacy', 'demo-client-tls', 'https://demo-client:2379')
+      keptCa = await fieldsOf(PROD, 'demo-ca')
       await applyProduction()
       for (const [type, reason] of [
         ['AuthReady', 'AuthEnabled'],
@@ -218,7 +223,9 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server('declared users on kind'))(
       const ofShop = () => fieldsOf(namespaceFor('shop'), 'db-shop')
       await expect.poll(ofShop, POLL).not.toMatchObject({ 'tls.crt': aged.certificate })
 
-      await kubectl(['annotate', 'raftcluster', demo.name, '-n', PROD, 'raftbase.io/rotate-ca=1'])
+      const next = testCa('after a leak')
+      keptCa = { 'tls.crt': next.certificate, 'tls.key': next.key }
+      await applyProduction()
       await expect.poll(() => fieldsOf(PROD, 'demo-ca'), POLL).toHaveProperty(['previous.crt'])
       await restartMembers()
       await says('TLSReady', 'Issued')

@@ -51,7 +51,7 @@ describe('cert-manager', () => {
     )
   })
 
-  test('provides the CA, and a renewed CA is adopted through a phased rotation', async () => {
+  test('provides the CA, and one with a new key is adopted through a phased rotation', async () => {
     const scene = new Scene(TLS)
     scene.secrets.isCertManagerThere = true
     await scene.settle()

@@ -1,9 +1,7 @@
 // Tests the lifecycle of a cluster's certificates, from the first reconcile to the rotation of
 // their CA.
 
-import { X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
-import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import { hasSigned } from '../../../lib/pki/chain.ts'
 import { Certificates } from '../../../operator/src/reconcile/certificates.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
@@ -16,7 +14,6 @@ import {
   Scene,
   SIGNAL,
 } from '../support/certificate-scene.ts'
-import { encode } from '../support/provided-certificates.ts'
 import { UID } from '../support/observation.ts'
 
 describe('a new cluster', () => {
@@ -261,6 +258,8 @@ describe('a CA rotation', () => {
   test('still says what it waits for when the old CA is about to expire', async () => {
     const scene = await Scene.issued()
     scene.stuck.add(1)
+    scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
+    await scene.settle()
     scene.nowMs += 4 * 365 * DAY_MS
     await scene.settle()
     scene.deliver()
@@ -296,14 +295,6 @@ describe('a CA rotation', () => {
     scene.stuck.add(1)
     scene.deliver()
     expect(await scene.condition()).toMatch(/^False NotInForce: not loaded yet by demo-1/)
-  })
-
-  test("starts automatically at two thirds of the CA's lifetime", async () => {
-    const scene = await Scene.issued()
-    scene.nowMs += 1220 * DAY_MS
-    expect((await scene.settle())[0]).toBe(
-      'write nextAuthority into Secret demo-ca: two thirds of its lifetime have passed',
-    )
   })
 
   test('that was requested before the cluster existed counts as done', async () => {
@@ -348,14 +339,6 @@ test('Secrets are read individually, and not in every reconcile', async () => {
   expect(scene.secrets.requests).toHaveLength(5)
 })
 
-function give(scene: Scene, pair: CertificatePair, changed: object = {}): X509Certificate {
-  const data = { 'tls.crt': encode(pair.certificate), 'tls.key': encode(pair.key), ...changed }
-  const metadata = { name: 'company', namespace: 'prod', uid: 'uid-company' }
-  scene.secrets.put({ apiVersion: 'v1', kind: 'Secret', metadata, data })
-  scene.nowMs += 60_000
-  return new X509Certificate(pair.certificate)
-}
-
 describe('a user-provided CA', () => {
   const GIVEN = { source: 'Secret', secretRef: { name: 'company' } }
   const TLS = { peer: GIVEN, client: GIVEN }
@@ -366,20 +349,17 @@ describe('a user-provided CA', () => {
     expect(await scene.condition()).toBe(
       'False CertificateInvalid: Secret company: there is no such Secret',
     )
-    const given = give(scene, testCa('company'))
+    const given = scene.give(testCa('company'))
     expect(await scene.settle()).toHaveLength(5)
     scene.deliver()
     expect(scene.secrets.certificate('demo-peer-tls').verify(given.publicKey)).toBe(true)
     expect(scene.secrets.trusts('demo-client-tls')).toEqual([fingerprint(given)])
     expect(await scene.condition()).toMatch(/^True Issued/)
-    // The operator does not rotate a user's CA.
-    scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
-    expect(await scene.settle()).toEqual([])
   })
 
   test('can replace a generated CA, and is read immediately', async () => {
     const scene = await Scene.issued()
-    const given = give(scene, testCa('company'))
+    const given = scene.give(testCa('company'))
     scene.spec = { tls: TLS }
     scene.nowMs -= 59_000
     expect((await scene.settle())[0]).toMatch(/^write nextAuthority .* has changed$/)
@@ -388,10 +368,10 @@ describe('a user-provided CA', () => {
 
   test('that changes is adopted through a phased rotation', async () => {
     const scene = new Scene(TLS)
-    const first = give(scene, testCa('company'))
+    const first = scene.give(testCa('company'))
     await scene.settle()
     scene.deliver()
-    const second = give(scene, testCa('company'))
+    const second = scene.give(testCa('company'))
     expect((await scene.settle())[0]).toBe(
       'write nextAuthority into Secret demo-ca: Secret company has changed',
     )
@@ -415,10 +395,10 @@ describe('a user-provided CA', () => {
     'that is %s is reported, and the current CA stays in use',
     async (_, pair, changed, problem) => {
       const scene = new Scene(TLS)
-      give(scene, testCa('company'))
+      scene.give(testCa('company'))
       await scene.settle()
       scene.deliver()
-      give(scene, pair(), changed)
+      scene.give(pair(), changed)
       expect(await scene.settle()).toEqual([])
       expect(await scene.condition()).toContain(`False CertificateInvalid: Secret company: `)
       expect(await scene.condition()).toContain(problem)
@@ -472,8 +452,9 @@ describe('after a wrong clock', () => {
     },
   )
 
-  test('a CA rotation that it triggered completes', async () => {
+  test('a CA rotation that began under it completes', async () => {
     const scene = await Scene.issued()
+    scene.annotations = { 'raftbase.io/rotate-ca': 'today' }
     for (const days of [1300, -1300, 1, 1]) {
       scene.nowMs += days * DAY_MS
       await scene.settle()

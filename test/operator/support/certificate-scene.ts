@@ -4,6 +4,7 @@
 
 import { X509Certificate } from 'node:crypto'
 import { stringify } from 'yaml'
+import type { CertificatePair } from '../../../lib/pki/certificate.ts'
 import type { KubeObject, ObjectKey, ResourceType } from '../../../operator/src/api/kube-object.ts'
 import { KubeError } from '../../../operator/src/kube/errors.ts'
 import type { KubeApi, PatchOptions } from '../../../operator/src/kube/kube-api.ts'
@@ -12,6 +13,7 @@ import { Certificates } from '../../../operator/src/reconcile/certificates.ts'
 import type { MemberReport, Observed } from '../../../operator/src/reconcile/observed.ts'
 import { plan } from '../../../operator/src/reconcile/plan.ts'
 import { observationOf } from './observation.ts'
+import { encode } from './provided-certificates.ts'
 
 export const SIGNAL = new AbortController().signal
 export const DAY_MS = 24 * 3_600_000
@@ -160,6 +162,15 @@ export class Scene {
     }
     const clock = { monotonicMs, wallMs: () => this.nowMs }
     this.#certificates = new Certificates({ api: this.secrets.api, clock })
+  }
+
+  /** Writes a CA into a Secret as its owner would, and waits until the operator reads it again. */
+  give(pair: CertificatePair, changed: object = {}, name = 'company'): X509Certificate {
+    const data = { 'tls.crt': encode(pair.certificate), 'tls.key': encode(pair.key), ...changed }
+    const metadata = { name, namespace: 'prod', uid: `uid-${name}` }
+    this.secrets.put({ apiVersion: 'v1', kind: 'Secret', metadata, data })
+    this.nowMs += 60_000
+    return new X509Certificate(pair.certificate)
   }
 
   /** Lets the kubelets deliver the files and the members load them. */

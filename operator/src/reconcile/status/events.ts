@@ -332,6 +332,8 @@ const PROBLEM_EVENTS: readonly {
     type: 'TLSReady',
     reasons: {
       Expiring: 'CertificateExpiring',
+      OldCAExpiring: 'OldCAExpiring',
+      RotationRefused: 'RotationRefused',
       CertificateInvalid: 'CertificateInvalid',
       NameConflict: 'NameConflict',
     },

@@ -45,6 +45,7 @@ const PROBLEMS: readonly ProblemReasons[] = [
     'IssuerNotReady',
     'CertificateInvalid',
     'AuthorityDamaged',
+    'RotationRefused',
     'Forbidden',
     'NameConflict',
   ],
@@ -82,6 +83,7 @@ const PROBLEMS: readonly ProblemReasons[] = [
     'ArchiveGap',
     'ClockSkew',
   ],
+  ['TLSReady', 'OldCAExpiring'],
   ['StorageReady', 'QuotaTooLarge'],
   ['ArchiveHealthy', 'ArchiveForked', 'RestoreOverridden'],
 ]

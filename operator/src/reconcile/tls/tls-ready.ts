@@ -5,14 +5,18 @@ import {
   type CaFacts,
   caSecretName,
   type CertificateFacts,
+  issuerOf,
   type LeafFacts,
   leafName,
   leavesOf,
   type LeafUse,
+  providedCaSecret,
 } from '../../api/certificates.ts'
 import type { Finding } from '../../api/conditions.ts'
 import type { CertificateStatus } from '../../api/crd-types.gen.ts'
+import { CA_RELOADED_ANNOTATION, ROTATE_ANNOTATION } from '../../api/labels.ts'
 import { peerTlsProgress } from './add-peer-tls.ts'
+import { oldCaExpiry } from './ca-renewal.ts'
 import { providedRotation, providedProblem } from './provided-leaves.ts'
 import type { Model } from '../steps/model.ts'
 import { waitingFor } from './tls.ts'
@@ -23,6 +27,7 @@ import {
   isSameSet,
   maintainedUses,
   presentsNewest,
+  requestedRotation,
   trustedOf,
   trustsNewest,
   notYetPresenting,
@@ -34,13 +39,43 @@ type TlsFinding = Extract<Finding, { type: 'TLSReady' }>
 export function tlsReady(model: Model): TlsFinding | undefined {
   if (leavesOf(model.cluster).length === 0 || model.observed.tls === undefined) return undefined
   const found = obstacle(model) ?? expiring(model) ?? faultOfSource(model) ?? underWay(model)
-  if (found !== undefined) return found
+  return found ?? refusedRotation(model) ?? issued(model)
+}
+
+/** The cluster's own certificates are fine, so a warning about an old one leaves the status True. */
+function issued(model: Model): TlsFinding {
+  const base = { type: 'TLSReady', status: 'True' } as const
+  const old = areLeavesProvided(model) ? undefined : oldCaExpiry(model)
+  if (old?.isSoon === true) {
+    const message =
+      `an old certificate of the CA expires at ${old.expiry}, and clients that still hold it will fail: give them ` +
+      'the current ca.crt, restart those that read it only once, and then annotate this RaftCluster with ' +
+      `${CA_RELOADED_ANNOTATION}=${old.expiry.slice(0, 10)}`
+    return { ...base, reason: 'OldCAExpiring', message }
+  }
   const until = certificateStatuses(model)
     .filter(({ role }) => role !== 'authority')
     .map(({ notAfter }) => notAfter)
     .toSorted()[0]
-  const message = `every certificate is valid until ${until}`
-  return { type: 'TLSReady', status: 'True', reason: 'Issued', message }
+  const rest =
+    old === undefined ? '' : `; clients must have read the renewed ca.crt by ${old.expiry}`
+  return { ...base, reason: 'Issued', message: `every certificate is valid until ${until}${rest}` }
+}
+
+/** A key that the operator made up would be missing from the owner's copy, and lost in a rebuild. */
+function refusedRotation(model: Model): TlsFinding | undefined {
+  const secret = providedCaSecret(model.cluster)
+  if (secret === undefined || requestedRotation(model) === undefined) return undefined
+  const { given, ca } = model.observed.tls ?? {}
+  let remedy = `put a CA with a new key into Secret ${secret}`
+  if (areLeavesProvided(model))
+    remedy = 'put certificates from a new CA into the Secrets of spec.tls'
+  else if (given?.certificate?.identity !== ca?.facts?.current.identity) return undefined
+  else if (issuerOf(model.cluster) !== undefined) {
+    remedy = `delete Secret ${secret}, so that cert-manager creates a new key`
+  }
+  const message = `${ROTATE_ANNOTATION} has rotated nothing, because the operator does not own this CA: ${remedy}, and remove the annotation`
+  return no('RotationRefused', message)
 }
 
 /** Lists the maintained certificates with their validity periods, the CA last. */

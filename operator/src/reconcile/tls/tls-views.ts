@@ -12,6 +12,7 @@ import {
   leavesOf,
   type LeafUse,
 } from '../../api/certificates.ts'
+import { ROTATE_ANNOTATION } from '../../api/labels.ts'
 import type { Action } from '../actions.ts'
 import { runningClients } from '../facts/clients.ts'
 import type { ClientObservation, SecretFacts } from '../observed.ts'
@@ -24,7 +25,7 @@ type MemberUse = 'peer' | 'client'
 
 const CLIENTS_NAMED_MAX = 3
 /** A certificate is renewed after this share of its lifetime. */
-const RENEWAL_SHARE = 2 / 3
+export const RENEWAL_SHARE = 2 / 3
 /**
  * Renewal is due with a third left, so with less than this share left it has been failing for a
  * long time.
@@ -36,6 +37,12 @@ export function areLeavesProvided({ observed: { tls }, cluster }: Model): boolea
   if (tls?.givenLeaves !== undefined) return true
   if (tls?.given?.problem === undefined || issuerOf(cluster) !== undefined) return false
   return Object.values(tls.leaves).some(({ takenFrom }) => takenFrom !== undefined)
+}
+
+/** Returns the value of the user's rotation annotation, unless a rotation has answered it. */
+export function requestedRotation({ cluster, observed }: Model): string | undefined {
+  const wish = cluster.metadata.annotations?.[ROTATE_ANNOTATION]
+  return wish === observed.tls?.ca?.rotatedFor ? undefined : wish
 }
 
 /** Returns the cluster's certificates that are maintained, by the operator or by the user. */

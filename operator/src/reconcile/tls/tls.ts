@@ -1,7 +1,7 @@
 // Plans a cluster's certificates: its own CA, leaf certificates that are renewed after two thirds
-// of their lifetime, and CA rotation. A rotation has three phases, and every member acknowledges
-// each before the next begins: the new CA is added to the trust bundle, the leaves are reissued by
-// it, and the old CA is removed. No member restarts.
+// of their lifetime, and the rotation to a CA with another key. A rotation has three phases, and
+// every member acknowledges each before the next begins: the new CA is added to the trust bundle,
+// the leaves are reissued by it, and the old CA is removed. No member restarts.
 
 import { defined } from '../../../../lib/defined.ts'
 import {
@@ -14,7 +14,6 @@ import {
   leavesOf,
   type LeafUse,
 } from '../../api/certificates.ts'
-import { ROTATE_ANNOTATION } from '../../api/labels.ts'
 import { CERTIFICATES } from '../../api/resource-types.ts'
 import { certificateRequest } from '../../resources/certificate-request.ts'
 import {
@@ -29,6 +28,7 @@ import {
 import type { LeafSecretFacts } from '../observed.ts'
 import { secretsLacking } from '../steps/declared-users.ts'
 import { differenceOf } from '../steps/foundations.ts'
+import { caRenewal } from './ca-renewal.ts'
 import { outlasting, validityText, whyIssue } from './issuing.ts'
 import { providedLeafActions, keepsOwnCertificate } from './provided-leaves.ts'
 import type { Model } from '../steps/model.ts'
@@ -38,11 +38,11 @@ import {
   clientsLacking,
   notYetTrusting,
   foreignSecrets,
-  isDue,
   isSameSet,
   isValidAt,
   overOf,
   presentsNewest,
+  requestedRotation,
   tlsOf,
   verifiedUses,
   trustedOf,
@@ -148,17 +148,17 @@ function caAction(model: Model): CertificateAction | undefined {
     if (certificate === undefined || isValidAt(certificate, observed.now)) continue
     return write({ kind: 'redateAuthority', field }, validityText(certificate))
   }
-  const wish = cluster.metadata.annotations?.[ROTATE_ANNOTATION]
-  const isRotationRequested = wish !== undefined && wish !== known.rotatedFor
+  const renewal = caRenewal(model)
+  if (renewal !== undefined) return write(renewal.order, renewal.why)
   if (facts.next === undefined && facts.previous === undefined) {
+    const wish = requestedRotation(model)
     if (given !== undefined) {
-      if (!isUsable || given.certificate?.sha256 === facts.current.sha256) return undefined
-      return write({ kind: 'nextAuthority', ...taken }, `Secret ${from} has changed`)
+      if (!isUsable || given.certificate?.identity === facts.current.identity) return undefined
+      const order = { kind: 'nextAuthority', ...taken, ...defined({ wish }) } as const
+      return write(order, `Secret ${from} has changed`)
     }
-    if (isRotationRequested)
-      return write({ kind: 'nextAuthority', wish }, 'a different CA was requested')
-    if (!isDue(facts.current, observed.now)) return undefined
-    return write({ kind: 'nextAuthority' }, 'two thirds of its lifetime have passed')
+    if (wish === undefined) return undefined
+    return write({ kind: 'nextAuthority', wish }, 'a different CA was requested')
   }
   if (!hasLasted(model) || waitingFor(model, facts).length > 0) return undefined
   if (facts.next !== undefined) {

@@ -821,7 +821,7 @@ spec:
             max by (namespace, name) (
               raftbase_operator_cluster_condition{
                 type="TLSReady",
-                reason=~"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|Forbidden|NameConflict"
+                reason=~"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|RotationRefused|Forbidden|NameConflict"
               }
             ) > 0
           for: 60m
@@ -848,6 +848,18 @@ spec:
             summary: The {{ $labels.role }} certificate of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is about to expire
             description: Less than a tenth of its lifetime is left. New connections fail once it expires.
             runbook_url: docs/alerts.md#raftbaseclustercertificateexpiring
+        - alert: RaftbaseOldCAExpiring
+          expr: >-
+            max by (namespace, name) (
+              raftbase_operator_cluster_condition{type="TLSReady", reason="OldCAExpiring"}
+            ) > 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: An old CA certificate of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} expires soon
+            description: Clients that have not read the renewed ca.crt will fail. The condition TLSReady gives the date.
+            runbook_url: docs/alerts.md#raftbaseoldcaexpiring
         - alert: RaftbaseBackupFailed
           expr: >-
             max by (namespace, name, reason) (

@@ -107,6 +107,25 @@ export function backupCases(scene: Scene): void {
     }
   })
 
+  test("restore gives the copy a CA of its own, but keeps the members' provided certificates", async () => {
+    const kept = { source: 'Secret', secretRef: { name: 'store-ca-key' }, duration: '48h' }
+    await prepare('rehearsed', { tls: { peer: kept, client: kept } })
+    const own = { source: 'SelfManaged', duration: '48h' }
+    const dates = { notBefore: GOOD.completionTime, notAfter: GOOD.completionTime }
+    for (const [role, part] of [
+      ['authority', own],
+      ['peer', kept],
+    ] as const) {
+      const status = { certificates: [{ role, ...dates }] }
+      await scene.must('PATCH', `${pathOf('rehearsed', 'raftclusters')}/demo/status`, { status })
+      const command = 'restore copy -n rehearsed --from pvc://backups/a.snap --like demo --dry-run'
+      expect(parse(await scene.plugin.must(command))).toHaveProperty('spec.tls', {
+        peer: part,
+        client: { ...part, mode: 'Mutual' },
+      })
+    }
+  })
+
   test('restore uses the newest good backup and the old spec, and a dry run creates nothing', async (context) => {
     const services = { client: { type: 'LoadBalancer' } }
     await prepare('restored', { replicas: 5, paused: true, storage: { size: '2Gi' }, services })

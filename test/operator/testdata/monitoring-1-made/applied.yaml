@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: ac54f747e61d25da
+    raftbase.io/applied: 2db9b97a489f0ab1
 spec:
   groups:
     - name: raftbase.clusters
@@ -145,7 +145,7 @@ spec:
             max by (namespace, name) (
               raftbase_operator_cluster_condition{namespace="prod",name="demo",
                 type="TLSReady",
-                reason=~"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|Forbidden|NameConflict"
+                reason=~"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|RotationRefused|Forbidden|NameConflict"
               }
             ) > 0
           for: 60m
@@ -174,6 +174,20 @@ spec:
             description: Less than a tenth of its lifetime is left. New connections fail
               once it expires.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbaseclustercertificateexpiring
+        - alert: RaftbaseOldCAExpiring
+          expr: >-
+            max by (namespace, name) (
+              raftbase_operator_cluster_condition{namespace="prod",name="demo",type="TLSReady", reason="OldCAExpiring"}
+            ) > 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: An old CA certificate of RaftCluster {{ $labels.namespace }}/{{
+              $labels.name }} expires soon
+            description: Clients that have not read the renewed ca.crt will fail. The
+              condition TLSReady gives the date.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbaseoldcaexpiring
         - alert: RaftbaseBackupFailed
           expr: >-
             max by (namespace, name, reason) (
