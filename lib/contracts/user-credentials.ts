@@ -14,6 +14,12 @@ export const CREDENTIAL_FILES = {
 } as const
 
 /**
+ * These keys are named as in a kubernetes.io/basic-auth Secret. They are for other clients, because
+ * the library logs in with the certificate.
+ */
+export const LOGIN_FILES = { username: 'username', password: 'password' } as const
+
+/**
  * The instance IDs of a user's programs begin with this text. A user's name has no dot, so the text
  * of one user never begins with that of another.
  */

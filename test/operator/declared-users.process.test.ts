@@ -52,7 +52,7 @@ async function startScene() {
     mustLead: () => undefined,
     timeoutMs: DEADLINE_MS,
   })
-  const passwords = { root: 'root', operator: 'operator' }
+  const passwords = { root: 'root', operator: 'operator', users: new Map([['shop', 'sécret']]) }
   const context = { caller, baseUrl, passwords, signal: new AbortController().signal }
   let as: { as?: 'operator' } = {}
   let versions = 0
@@ -73,6 +73,20 @@ async function startScene() {
       await change({ type: 'changeUsers', users: [], changes: await changesFor(users) })
       expect(await changesFor(users)).toEqual([])
     },
+    async logIn(password: string): Promise<string | undefined> {
+      const response = await caller.call(
+        baseUrl,
+        { type: 'login', user: 'shop', password },
+        context,
+      )
+      return response.kind === 'done' ? response.token : undefined
+    },
+    async isValid(token: string | undefined): Promise<boolean> {
+      const request = { type: 'getUser', user: 'shop' } as const
+      return (await caller.call(baseUrl, request, { ...context, token })).kind === 'done'
+    },
+    putPassword: () =>
+      change({ type: 'changeUsers', users: [], changes: [{ type: 'putPassword', user: 'shop' }] }),
     async enable(): Promise<void> {
       await change({ type: 'putUser', user: 'root' })
       await change({ type: 'putUser', user: 'operator' })
@@ -100,7 +114,13 @@ async function startScene() {
         join(cluster.directory, name),
       ]
       mkdirSync(version)
-      for (const [file, text] of Object.entries({ ...files, user, endpoints: `${baseUrl}\r\n` }))
+      for (const [file, text] of Object.entries({
+        ...files,
+        user,
+        username: user,
+        password: 'unused',
+        endpoints: `${baseUrl}\r\n`,
+      }))
         writeFileSync(join(version, file), text)
       symlinkSync(version, `${path}.new`)
       renameSync(`${path}.new`, path)
@@ -212,6 +232,35 @@ test('a running program fails no call when auth begins or its permissions change
   await expect(shop.lock('shop-lock', () => undefined)).rejects.toMatchObject(DENIED)
   await scene.declare()
   await expect(shop.kv.get('shop-count')).rejects.toMatchObject(DENIED)
+})
+
+test('a password comes and goes beside the certificate, and putting it again ends no login', async () => {
+  const scene = await startScene()
+  await scene.declare(SHOP)
+  await scene.enable()
+  const credentials = scene.mount('shop')
+  await using certified = connect({ credentials })
+  const watched = certified.watch({ key: 'shop-last' }).next()
+  const ended = new AbortController()
+  const writer = (async () => {
+    while (!ended.signal.aborted) await certified.kv.increment('shop-count')
+  })()
+  await scene.declare({ ...SHOP, password: {} })
+  await scene.putPassword()
+  const token = await scene.logIn('sécret')
+  await scene.putPassword()
+  await scene.declare({ ...SHOP, password: {} }, { ...BLOG, password: {}, compact: true })
+  expect(await scene.isValid(token)).toBe(true)
+  await scene.declare(SHOP)
+  expect([await scene.isValid(token), await scene.logIn('sécret'), await scene.logIn('')]).toEqual([
+    false,
+    undefined,
+    undefined,
+  ])
+  ended.abort()
+  await writer
+  await certified.kv.put('shop-last', 'seen')
+  expect((await watched).value).toMatchObject({ key: 'shop-last' })
 })
 
 test('a write that is in flight when auth begins keeps the user of its certificate', async () => {

@@ -256,10 +256,11 @@ spec:
                 - rule: >-
                     !has(self.auth) || !((has(self.auth.users) && size(self.auth.users) > 0)
                     || (has(self.auth.sharedAccess) && self.auth.sharedAccess))
-                    || (has(self.tls) && has(self.tls.client) && self.tls.client.mode == 'Mutual')
+                    || (has(self.tls) && has(self.tls.client) && (self.tls.client.mode == 'Mutual'
+                    || (!(has(self.auth.sharedAccess) && self.auth.sharedAccess) && self.auth.users.all(u, has(u.password)))))
                   message: >-
                     spec.auth.users and spec.auth.sharedAccess require spec.tls.client with the mode Mutual, because a
-                    certificate identifies each user
+                    certificate identifies each user; with the mode Server, give every user a password and remove sharedAccess
                 - rule: >-
                     !has(self.server) || !has(self.server.quotaBackendBytes) || !has(self.resources)
                     || !has(self.resources.limits) || !('memory' in self.resources.limits)
@@ -1530,7 +1531,10 @@ spec:
                       items:
                         # +typeName: UserSpec
                         type: object
-                        required: [name, permissions]
+                        required: [name]
+                        x-kubernetes-validations:
+                          - rule: has(self.permissions) || (has(self.admin) && self.admin) || (has(self.compact) && self.compact)
+                            message: this user may do nothing; set permissions, compact or admin
                         properties:
                           name:
                             type: string
@@ -1541,6 +1545,37 @@ spec:
                               - rule: self != 'root' && !self.startsWith('raftbase-')
                                 message: root and names that begin with raftbase- belong to the operator; choose another name
                             description: The name of the user, and the common name of its certificate.
+                          password:
+                            type: object
+                            description: >-
+                              Gives the user a password beside its certificate, under the key password of its Secret. With
+                              {}, the operator generates one. Adding one to an existing user requires feature level 5.
+                            properties:
+                              secretRef:
+                                type: object
+                                required: [name]
+                                description: The Secret with a password of your own. Update the Secret to change the password.
+                                properties:
+                                  name:
+                                    type: string
+                                    maxLength: 253
+                                    x-kubernetes-validations:
+                                      - rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
+                                        message: >-
+                                          name must be that of a Secret in this namespace: lower-case letters, digits, dashes and dots
+                                    description: >-
+                                      A Secret in the cluster's namespace, with the password under the key password: one line
+                                      of at most 72 bytes, without a trailing newline.
+                          compact:
+                            type: boolean
+                            description: >-
+                              Whether the user may compact the history of all keys, as kube-apiserver does. It grants
+                              nothing else, and requires feature level 5.
+                          admin:
+                            type: boolean
+                            description: >-
+                              Whether the user has the role root. It may then read and write every key, and change users and
+                              members, so it needs no permissions.
                           permissions:
                             type: array
                             minItems: 1

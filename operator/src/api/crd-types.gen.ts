@@ -619,8 +619,20 @@ export type PermissionSpec = {
 export type UserSpec = {
   /** The name of the user, and the common name of its certificate. */
   readonly name: string
+  /** Gives the user a password beside its certificate, under the key password of its Secret. With {}, the operator generates one. Adding one to an existing user requires feature level 5. */
+  readonly password?: {
+    /** The Secret with a password of your own. Update the Secret to change the password. */
+    readonly secretRef?: {
+      /** A Secret in the cluster's namespace, with the password under the key password: one line of at most 72 bytes, without a trailing newline. */
+      readonly name: string
+    }
+  }
+  /** Whether the user may compact the history of all keys, as kube-apiserver does. It grants nothing else, and requires feature level 5. */
+  readonly compact?: boolean
+  /** Whether the user has the role root. It may then read and write every key, and change users and members, so it needs no permissions. */
+  readonly admin?: boolean
   /** What the user may read or write. The entries add up. */
-  readonly permissions: ReadonlyArray<PermissionSpec>
+  readonly permissions?: ReadonlyArray<PermissionSpec>
   /** Where the user's Secret is stored. */
   readonly secret?: {
     /** The name of the Secret. The default is NAME-user-USER. */

@@ -3,7 +3,7 @@
 
 import { instancePrefixOf } from '../../../lib/contracts/user-credentials.ts'
 import { conditionOf } from './conditions.ts'
-import type { PermissionSpec } from './crd-types.gen.ts'
+import type { PermissionSpec, UserSpec } from './crd-types.gen.ts'
 import type { RaftCluster } from './raft-cluster.ts'
 
 /** On a namespace: the RaftClusters that may put Secrets there, each as `NAMESPACE/NAME`. */
@@ -19,6 +19,14 @@ export const ISSUED_BY_ANNOTATION = 'raftbase.io/issued-by'
  * user as the operator's. That mark is part of the data, so it survives a restore.
  */
 export const USER_ROLE_PREFIX = 'raftbase-user:'
+
+/** From `COMPACT_LEVEL` on, members let a user with this role compact. It has no permissions. */
+export const COMPACT_ROLE = 'raftbase-compact'
+export const COMPACT_LEVEL = 5
+
+/** From `PASSWORD_LEVEL` on, members let a user with this role gain a password that it never had. */
+export const PASSWORD_ROLE = 'raftbase-password'
+export const PASSWORD_LEVEL = 5
 
 /** The library stores what has a name below these prefixes. The first is for keys and adapters. */
 const NAMED_PREFIXES = [
@@ -49,12 +57,16 @@ export interface Grant {
 
 /** These changes hold no password, so a plan may contain them. */
 export type UserChange =
-  | { readonly type: 'addCertificateUser' | 'deleteUser'; readonly user: string }
+  | { readonly type: 'addCertificateUser' | 'deleteUser' | 'clearPassword'; readonly user: string }
+  /** The user can be given a password at every feature level, but nobody knows its first one. */
+  | { readonly type: 'addPasswordUser'; readonly user: string }
+  /** Sets the declared password, unless that is in force. */
+  | { readonly type: 'putPassword'; readonly user: string }
   | { readonly type: 'addRole' | 'deleteRole'; readonly role: string }
   | { readonly type: 'grantRole' | 'revokeRole'; readonly user: string; readonly role: string }
   | { readonly type: 'grant' | 'revoke'; readonly role: string; readonly grant: Grant }
 
-export interface DeclaredUser {
+export interface DeclaredUser extends Pick<UserSpec, 'password' | 'compact' | 'admin'> {
   readonly name: string
   readonly permissions: readonly PermissionSpec[]
   /** The Secret as `NAMESPACE/NAME`. The user of the shared certificate has none of its own. */
@@ -64,10 +76,10 @@ export interface DeclaredUser {
 export function declaredUsers(cluster: RaftCluster): readonly DeclaredUser[] {
   const { users = [], sharedAccess } = cluster.spec.auth ?? {}
   const { name: clusterName, namespace } = cluster.metadata
-  const listed = users.map(({ name, permissions, secret }) => ({
-    name,
+  const listed = users.map(({ permissions = [], secret, ...user }) => ({
+    ...user,
     permissions,
-    secret: `${secret?.namespace ?? namespace}/${secret?.name ?? `${clusterName}-user-${name}`}`,
+    secret: `${secret?.namespace ?? namespace}/${secret?.name ?? `${clusterName}-user-${user.name}`}`,
   }))
   const shared = sharedUserOf(cluster)
   if (sharedAccess !== true || listed.some(({ name }) => name === shared)) return listed

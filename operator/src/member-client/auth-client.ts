@@ -166,6 +166,11 @@ function callOf(request: AuthRequest): readonly [method: string, message: Uint8A
       return ['UserDelete', wire.encodeAuthUserDeleteRequest({ name: request.user })]
     case 'setPassword':
       return ['UserChangePassword', wire.encodeAuthUserChangePasswordRequest(accountOf(request))]
+    case 'clearPassword': {
+      // An empty password sets an empty hash, which no password matches.
+      const account = accountOf({ user: request.user, password: '' })
+      return ['UserChangePassword', wire.encodeAuthUserChangePasswordRequest(account)]
+    }
     case 'grantRole':
       return ['UserGrantRole', wire.encodeAuthUserGrantRoleRequest(request)]
     case 'enable':
@@ -177,7 +182,7 @@ function callOf(request: AuthRequest): readonly [method: string, message: Uint8A
   }
 }
 
-function accountOf({ user, password }: Extract<AuthRequest, { password: string }>) {
+function accountOf({ user, password }: { readonly user: string; readonly password: string }) {
   return wire.newAuthUserAddRequest({ name: user, password })
 }
 

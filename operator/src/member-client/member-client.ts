@@ -119,7 +119,7 @@ export type AuthRequest =
     }
   | { readonly type: 'getUser'; readonly user: string }
   | { readonly type: 'getRole' | 'grantAllKeys'; readonly role: string }
-  | UserChange
+  | Exclude<UserChange, { readonly type: 'addPasswordUser' | 'putPassword' }>
 
 export const AUTH_READS: ReadonlySet<AuthRequest['type']> = new Set([
   'status',

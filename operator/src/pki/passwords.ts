@@ -1,6 +1,6 @@
-// Reads and writes the passwords of `spec.auth` in Secrets: the root password, which the user
-// provides, and the operator's own record. A password is never trimmed or repaired, because
-// applications that mount the same Secret send it unchanged.
+// Reads and writes the passwords of `spec.auth` in Secrets: those of root and of declared users,
+// and the operator's own record. A password is never trimmed or repaired, because applications
+// that mount the same Secret send it unchanged.
 
 import { Buffer, isUtf8 } from 'node:buffer'
 import { createHmac } from 'node:crypto'
@@ -22,13 +22,19 @@ export type ProvidedPassword =
   | { readonly password: string; readonly problem?: undefined }
   | { readonly password?: undefined; readonly problem: PasswordProblem }
 
-export function readRootPassword(
+export function readRootPassword(key: ObjectKey, secret: KubeObject | undefined): ProvidedPassword {
+  return readPassword(ROOT_USER, key, secret)
+}
+
+export function readPassword(
+  user: string,
   { name, namespace }: ObjectKey,
   secret: KubeObject | undefined,
 ): ProvidedPassword {
   if (secret === undefined) {
+    const field = user === ROOT_USER ? 'spec.auth.rootCredentialsSecretRef' : 'password.secretRef'
     const message =
-      `Secret ${name} of spec.auth.rootCredentialsSecretRef does not exist in this namespace: write ` +
+      `Secret ${name} of ${field} does not exist in this namespace: write ` +
       `the password without a line break to a file named ${PASSWORD_KEY}, and run ` +
       `\`kubectl create secret generic ${name} -n ${namespace} --from-file=${PASSWORD_KEY}\``
     return { problem: { reason: 'SecretMissing', message } }
@@ -41,18 +47,18 @@ export function readRootPassword(
       bytes === undefined
         ? `Secret ${name} has no key ${PASSWORD_KEY}${others}`
         : `the key ${PASSWORD_KEY} of Secret ${name} is empty`
-    const message = `${what}: put the password of root under that key`
+    const message = `${what}: put the password of ${user} under that key`
     return { problem: { reason: 'PasswordMissing', message } }
   }
-  const message = faultOfUser(name, secret) ?? faultOfPassword(name, bytes)
+  const message = faultOfUser(user, name, secret) ?? faultOfPassword(name, bytes)
   if (message !== undefined) return { problem: { reason: 'PasswordInvalid', message } }
   return { password: bytes.toString('utf8') }
 }
 
-function faultOfUser(name: string, secret: KubeObject): string | undefined {
-  const user = bytesOf(secret, 'username')?.toString('utf8').trim() ?? ''
-  if (user === '' || user === ROOT_USER) return undefined
-  return `the key username of Secret ${name} names another user than ${ROOT_USER}: set it to ${ROOT_USER}, or remove it`
+function faultOfUser(user: string, name: string, secret: KubeObject): string | undefined {
+  const named = bytesOf(secret, 'username')?.toString('utf8').trim() ?? ''
+  if (named === '' || named === user) return undefined
+  return `the key username of Secret ${name} names another user than ${user}: set it to ${user}, or remove it`
 }
 
 function faultOfPassword(name: string, bytes: Buffer): string | undefined {

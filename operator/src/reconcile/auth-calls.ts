@@ -6,19 +6,22 @@ import { invariant, unreachable } from '../../../lib/assert.ts'
 import { defined } from '../../../lib/defined.ts'
 import { OPERATOR_USER, ROOT_USER } from '../api/auth.ts'
 import { CLIENT_ROLE } from '../api/clients.ts'
-import { USER_ROLE_PREFIX, type UserChange } from '../api/users.ts'
+import { COMPACT_ROLE, PASSWORD_ROLE, USER_ROLE_PREFIX, type UserChange } from '../api/users.ts'
 import type {
   AuthResponse,
   AuthCaller,
   AuthRefusal,
   AuthRequest,
 } from '../member-client/member-client.ts'
+import { newPassword } from '../pki/passwords.ts'
 import { type AuthAction, type AuthChange, type AuthUser, USER_NAMES } from './actions.ts'
-import type { AuthReport, ManagedRole, UsersReport } from './observed.ts'
+import type { AuthReport, ManagedRole, PasswordResult, UsersReport } from './observed.ts'
 
 export type Passwords = Readonly<Partial<Record<AuthUser, string>>> & {
   /** The keys are the names of the client pods' users. */
   readonly clients?: Readonly<Record<string, string>>
+  /** The keys are the names of declared users. */
+  readonly users?: ReadonlyMap<string, string>
 }
 
 interface CallContext {
@@ -100,7 +103,17 @@ async function queryUsers(ask: Ask): Promise<UsersReport | NoResponse> {
 
 async function tryRoot(context: CallContext): Promise<AuthReport['root'] | NoResponse> {
   if (context.passwords.root === undefined) return undefined
-  const response = await login(context, 'root')
+  return resultOf(await login(context, 'root'))
+}
+
+export async function tryPassword(
+  account: { readonly user: string; readonly password: string },
+  context: Omit<CallContext, 'passwords'>,
+): Promise<PasswordResult | NoResponse> {
+  return resultOf(await call(context, { type: 'login', ...account }))
+}
+
+function resultOf(response: AuthResponse): PasswordResult | NoResponse {
   if (response.kind === 'done') return 'accepted'
   if (reasonOf(response) === 'wrongPassword') return 'rejected'
   return reasonOf(response) === 'noPassword' ? 'noPassword' : { silence: response.detail }
@@ -135,7 +148,9 @@ export async function changeAuth(
 ): Promise<string | undefined> {
   const { change, as } = action
   if (change.type === 'changeUsers') {
-    return (await inSeries(context, as, (ask) => changeUsers(change.changes, ask)))?.silence
+    const known = { passwords: context.passwords.users, isOn: as !== undefined }
+    const run = (ask: Ask) => changeUsers(change.changes, ask, known)
+    return (await inSeries(context, as, run))?.silence
   }
   for (const [request, harmless] of requestsOf(change, as, context.passwords)) {
     // Log in for each request, because changing a user may invalidate earlier tokens.
@@ -148,6 +163,12 @@ export async function changeAuth(
   return undefined
 }
 
+interface KnownLogins {
+  readonly passwords: Passwords['users']
+  /** No login can be tried, and none exists, while auth is off. */
+  readonly isOn: boolean
+}
+
 /**
  * Every rejection ends the series, even one that says that a user exists: a person may just have
  * created that user, and it must not get the role. The next plan starts from a new report.
@@ -155,12 +176,43 @@ export async function changeAuth(
 async function changeUsers(
   changes: readonly UserChange[],
   ask: Ask,
+  known: KnownLogins,
 ): Promise<NoResponse | undefined> {
   for (const change of changes) {
-    const response = await ask(change)
+    const response = await changeUser(change, ask, known)
     if (response.kind !== 'done') return { silence: response.detail }
   }
   return undefined
+}
+
+async function changeUser(
+  change: UserChange,
+  ask: Ask,
+  { passwords, isOn }: KnownLogins,
+): Promise<AuthResponse> {
+  switch (change.type) {
+    case 'addPasswordUser':
+      return ask({ type: 'addUser', user: change.user, password: newPassword() })
+    case 'putPassword': {
+      const { user } = change
+      const password = passwords?.get(user)
+      invariant(password !== undefined, 'a plan needs a password that was not observed', { user })
+      // Setting a password ends the user's logins and watches, even if it stays the same. The plan
+      // may be outdated, so only a login that has just been rejected allows that.
+      const tried = isOn ? await ask({ type: 'login', user, password }) : undefined
+      if (tried !== undefined && reasonOf(tried) === undefined) return tried
+      return ask({ type: 'setPassword', user, password })
+    }
+    case 'grantRole': {
+      // Users share these roles, so the first user that needs one creates it.
+      const isShared = change.role === PASSWORD_ROLE || change.role === COMPACT_ROLE
+      const added = isShared ? await ask({ type: 'addRole', role: change.role }) : undefined
+      if (added !== undefined && added.kind !== 'done' && reasonOf(added) !== 'exists') return added
+      return ask(change)
+    }
+    default:
+      return ask(change)
+  }
 }
 
 /** Returns the requests in order, each with the rejection that means it was already done. */

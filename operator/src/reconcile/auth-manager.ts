@@ -26,10 +26,18 @@ import {
   rootRecordIn,
 } from '../pki/passwords.ts'
 import { type Action, type AuthAction, describeAction } from './actions.ts'
-import { queryAuth, changeAuth, passwordOf, type Passwords } from './auth-calls.ts'
+import { queryAuth, changeAuth, passwordOf, type Passwords, tryPassword } from './auth-calls.ts'
 import { headOf, withoutNulls } from './certificates.ts'
 import { userDifferences } from './facts/users.ts'
-import type { AuthObserved, Observed, PodFacts, Refusal } from './observed.ts'
+import type {
+  AuthObserved,
+  AuthReport,
+  Observed,
+  PodFacts,
+  Refusal,
+  UsersReport,
+} from './observed.ts'
+import { PasswordChecks } from './password-checks.ts'
 
 const READ_AGAIN_MS = 30_000
 /** The cache lifetime while the operator or the user still has something to do. */
@@ -48,7 +56,10 @@ const REPORT_TTL_MS = 90_000
 const HELD_MS = 5000
 const REFUSAL_TTL_MS = 60_000
 
-type Seen = Pick<Observed, 'cluster' | 'pods' | 'statusCache'>
+type Seen = Pick<Observed, 'cluster' | 'pods' | 'statusCache'> & {
+  /** The passwords that declared users should have, by user. */
+  readonly userPasswords: ReadonlyMap<string, string>
+}
 
 interface Found {
   readonly facts: AuthObserved
@@ -80,9 +91,10 @@ interface AuthManagerOptions {
 
 export class AuthManager {
   readonly #options: AuthManagerOptions
-  /** Both maps are keyed by the UID of the RaftCluster. */
+  /** These maps are keyed by the UID of the RaftCluster. */
   readonly #cache = new Map<string, CacheEntry>()
   readonly #refusals = new Map<string, Refusal & { readonly atMs: number }>()
+  readonly #checks = new Map<string, PasswordChecks>()
 
   constructor(options: AuthManagerOptions) {
     this.#options = options
@@ -112,9 +124,13 @@ export class AuthManager {
     const { cluster } = seen
     const { uid } = cluster.metadata
     let known = secrets.remembered
-    if (known === undefined) {
-      const found = await this.#withReport(secrets.found, seen, signal)
-      const untilMs = this.#nowMs() + cacheTtlOf(cluster, found.facts)
+    const { userPasswords: users } = seen
+    if (known === undefined || !areSame(users, known.passwords.users)) {
+      const { forbidden, problem, record } = secrets.found.facts
+      const facts = defined({ forbidden, problem, record })
+      const passwords = { ...secrets.found.passwords, users }
+      const found = await this.#withReport({ facts, passwords }, seen, signal)
+      const untilMs = this.#nowMs() + cacheTtlOf(cluster, found)
       known = { ...found, specKey: specKeyOf(cluster), untilMs }
       this.#cache.set(uid, known)
     }
@@ -130,9 +146,16 @@ export class AuthManager {
     const { caller } = this.#options
     const passwords = defined({ ...this.invalidate(uid), clients })
     const message = await changeAuth(action, { caller, baseUrl: action.baseUrl, passwords, signal })
-    if (message === undefined) this.#refusals.delete(uid)
-    else this.#refusals.set(uid, { what: describeAction(action), message, atMs: this.#nowMs() })
-    return message
+    if (message !== undefined) {
+      this.#refusals.set(uid, { what: describeAction(action), message, atMs: this.#nowMs() })
+      return message
+    }
+    this.#refusals.delete(uid)
+    for (const one of action.change.type === 'changeUsers' ? action.change.changes : []) {
+      if (one.type !== 'putPassword') continue
+      this.#checksOf(uid).noteSet(one.user, passwords.users!.get(one.user)!)
+    }
+    return undefined
   }
 
   /** Throws a KubeError if the write fails. */
@@ -169,6 +192,7 @@ export class AuthManager {
   forget(uid: string): void {
     this.#cache.delete(uid)
     this.#refusals.delete(uid)
+    this.#checks.delete(uid)
   }
 
   async #readIfAllowed(cluster: RaftCluster, signal: AbortSignal): Promise<Found> {
@@ -220,24 +244,45 @@ export class AuthManager {
     const reportedAtMs = isSame ? known?.reportedAtMs : undefined
     const before = reportedAtMs === undefined ? undefined : known?.facts.report
     let silence: string | undefined
+    const checks = this.#checksOf(metadata.uid)
+    const { userPasswords } = seen
     if (pod !== undefined && baseUrl !== undefined) {
-      // The root password is never sent without TLS.
-      const sent = pod.isSecure === true ? passwords : defined({ operator: passwords.operator })
+      // The passwords of root and of declared users are never sent without TLS.
+      const sent: Passwords =
+        pod.isSecure === true ? passwords : defined({ operator: passwords.operator })
       const { caller } = this.#options
-      const response = await queryAuth({ caller, baseUrl, passwords: sent, signal }, before)
+      const context = { caller, baseUrl, passwords: sent, signal }
+      const response = await queryAuth(context, before)
       if ('isEnabled' in response) {
-        const withReport = { ...facts, asked: pod.name, report: response }
+        const wanted = sent.users ?? new Map<string, string>()
+        silence = await checks.refresh(wanted, response, (one) => tryPassword(one, context))
+        const { featureLevel } =
+          seen.statusCache.find(({ name }) => name === pod.name)?.report ?? {}
+        const report = withUsers(
+          response,
+          defined({ passwords: checks.resultsFor(wanted), featureLevel }),
+        )
+        const withReport = { ...facts, asked: pod.name, report, ...defined({ silence }) }
         return { facts: withReport, passwords, reportedAtMs: this.#nowMs() }
       }
       silence = `${pod.name}: ${response.silence}`
     }
     const isReusable = reportedAtMs !== undefined && this.#nowMs() - reportedAtMs < REPORT_TTL_MS
-    const report = isReusable ? before : undefined
+    const report =
+      isReusable && before
+        ? withUsers(before, { passwords: checks.resultsFor(userPasswords) })
+        : undefined
     return {
       facts: { ...facts, ...defined({ report, silence }) },
       passwords,
       reportedAtMs: isReusable ? reportedAtMs : undefined,
     }
+  }
+
+  #checksOf(uid: string): PasswordChecks {
+    const checks = this.#checks.get(uid) ?? new PasswordChecks()
+    this.#checks.set(uid, checks)
+    return checks
   }
 
   #refusalOf(uid: string): AuthObserved['refusal'] {
@@ -251,6 +296,14 @@ export class AuthManager {
   #nowMs(): number {
     return this.#options.clock.monotonicMs()
   }
+}
+
+function withUsers(report: AuthReport, added: Partial<UsersReport>): AuthReport {
+  return report.users === undefined ? report : { ...report, users: { ...report.users, ...added } }
+}
+
+function areSame(left: Seen['userPasswords'], right: Passwords['users']): boolean {
+  return left.size === right?.size && [...left].every(([user, one]) => right.get(user) === one)
 }
 
 function specKeyOf({ spec }: RaftCluster): string {
@@ -268,13 +321,15 @@ function leaderOf({ pods, statusCache }: Seen): PodFacts | undefined {
   return pods.find(({ name }) => name === leading[0]?.name)
 }
 
-function cacheTtlOf(cluster: RaftCluster, { record, report, silence }: AuthObserved): number {
+function cacheTtlOf(cluster: RaftCluster, { facts, passwords }: Found): number {
+  const { record, report, silence } = facts
   const { spec } = cluster
   // A user that was removed during an election must lose its access soon after it.
   const differences = report?.users && userDifferences(cluster, report.users)
   if (differences?.some(({ changes }) => changes.length > 0) === true) return READ_CHANGING_MS
   if (silence !== undefined) return READ_SILENT_MS
   if (differences === undefined && managesUsers(cluster)) return READ_WAITING_MS
+  if ((report?.users?.passwords?.size ?? 0) < (passwords.users?.size ?? 0)) return READ_WAITING_MS
   const isAsWanted =
     spec.auth?.enabled === true
       ? report?.root === 'accepted' && report.operator === 'accepted' && record?.root === 'same'

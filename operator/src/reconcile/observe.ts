@@ -113,8 +113,8 @@ export async function observe(
   const archiver = await options.archivers.observe(cluster, query)
   const tier = await options.clientPods.observe(cluster, signal)
   const statusCache = await options.statusCache.observe(uid, pods, signal)
-  const auth =
-    secrets && (await options.auth.observe(secrets, { cluster, pods, statusCache }, signal))
+  const seen = { cluster, pods, statusCache, userPasswords: options.userSecrets.passwordsOf(uid) }
+  const auth = secrets && (await options.auth.observe(secrets, seen, signal))
   const secret =
     tier && (await options.clientSecrets.observe(defined({ cluster, pods, auth }), signal))
   const clients = tier && defined({ ...tier, secret })

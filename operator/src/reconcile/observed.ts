@@ -420,7 +420,7 @@ export interface AuthReport {
    * The result of a login with the password in the user's Secret. `noPassword` means that root was
    * created without one.
    */
-  readonly root?: 'accepted' | 'rejected' | 'noPassword'
+  readonly root?: PasswordResult
   /** Absent if auth is on and the operator cannot log in. */
   readonly users?: UsersReport
 }
@@ -429,7 +429,13 @@ export interface UsersReport {
   /** The names of all users, whoever created them. */
   readonly names: readonly string[]
   readonly managed: readonly ManagedRole[]
+  /** The result for each declared password that the operator knows and has tried, by user. */
+  readonly passwords?: ReadonlyMap<string, PasswordResult>
+  readonly featureLevel?: number
 }
+
+/** `noPassword` means that the user was created without one. */
+export type PasswordResult = 'accepted' | 'rejected' | 'noPassword'
 
 /** The role that the operator has created for a declared user. */
 export interface ManagedRole {
@@ -450,6 +456,10 @@ export interface UserSecretFacts {
     readonly user?: string
     readonly endpoints?: string
   }
+  /** True if the Secret lacks the user's password, or has one that it should not have. */
+  readonly isPasswordOutdated?: boolean
+  /** Why the Secret of `password.secretRef` has no usable password. */
+  readonly passwordProblem?: PasswordProblem
   /** The last write, if it failed. `isRecent` is true while it is too early to retry. */
   readonly refusal?: {
     readonly reason: 'Forbidden' | 'Rejected'

@@ -424,6 +424,7 @@ export class ClusterSimulation implements Gate, Scene {
     const silence = { kind: 'unknown', detail: 'no answer in time' } as const
     const isReached = this.certificates.refusalOf(url, trust, this.nowMs) === undefined
     if (!isReached || !this.members.hasQuorum) return silence
+    this.auth.level = this.members.raft?.level ?? 0
     const { type: name } = request
     if (AUTH_READS.has(name)) return this.auth.call(request, token)
     const target = { collection: 'users', namespace: '', name }

@@ -15,6 +15,10 @@ export class SimAuth {
   readonly roles = new Map<string, readonly Grant[]>()
   isEnabled = false
   loginCount = 0
+  /** The users whose logins a `setPassword` has ended, once for each time. */
+  readonly loggedOut: string[] = []
+  /** The cluster's feature level. */
+  level = 0
   #revision = 1
   readonly #tokens = new Map<string, string>()
 
@@ -61,7 +65,9 @@ export class SimAuth {
   #login(name: string, password: string): AuthResponse {
     if (!this.isEnabled) return refused('authentication is not enabled')
     this.loginCount += 1
-    if (this.users.get(name)?.password !== password) return refused('failed', 'wrongPassword')
+    const user = this.users.get(name)
+    if (user !== undefined && user.password === undefined) return refused('none', 'noPassword')
+    if (password === '' || user?.password !== password) return refused('failed', 'wrongPassword')
     const token = `token.${this.loginCount}`
     this.#tokens.set(token, name)
     return { ...DONE, token }
@@ -125,8 +131,12 @@ export class SimAuth {
       else user.roles &&= user.roles.filter((one) => one !== request.role)
       return undefined
     }
-    if (request.type === 'setPassword') user.password = request.password
-    else if (this.isEnabled && request.user === 'root') return refused('invalid auth management')
+    if (request.type === 'setPassword' || request.type === 'clearPassword') {
+      const mayGainOne = this.level >= 5 && user.roles?.includes('raftbase-password') === true
+      if (user.password !== undefined || mayGainOne)
+        user.password = request.type === 'setPassword' ? request.password : ''
+      if (this.isEnabled) this.loggedOut.push(request.user)
+    } else if (this.isEnabled && request.user === 'root') return refused('invalid auth management')
     else this.users.delete(request.user)
     for (const [token, name] of this.#tokens) if (name === request.user) this.#tokens.delete(token)
     return undefined

@@ -10,7 +10,7 @@ const CLUSTER_NAME = `${KEY.namespace}/${KEY.name}`
 
 interface UserSpec {
   readonly name: string
-  readonly permissions: readonly {
+  readonly permissions?: readonly {
     readonly access?: string
     readonly keys?: readonly string[]
     readonly names?: readonly string[]
@@ -41,7 +41,7 @@ export function fieldOf(secret: StoredObject | undefined, field: string): string
 /** True if every declared user has its Secret, and may use the keys and locks that it names. */
 export function areUsersApplied(scene: Scene): boolean {
   return usersOf(scene).every(
-    ({ name, permissions }) =>
+    ({ name, permissions = [] }) =>
       fieldOf(secretOf(scene, name), 'user') === name &&
       permissions.every(({ access, keys = [], names = [] }) =>
         [...keys, ...names.map((one) => `lock/${one}`)].every((key) => {

@@ -53,12 +53,12 @@ function createSecret({ store }: ClusterSimulation, namespace: string, name: str
   store.create(secretAt(namespace, name), secret)
 }
 
-async function started(world: ClusterSimulation): Promise<void> {
-  world.members.levels.set('0.1.0', 1)
+async function started(world: ClusterSimulation, level = 1): Promise<void> {
+  world.members.levels.set('0.1.0', level)
   createSecret(world, KEY.namespace, 'demo-root')
   agree(world, 'blog')
   await bootstrap(world)
-  world.members.raft!.level = 1
+  world.members.raft!.level = level
 }
 
 async function says(world: ClusterSimulation, reason: string | undefined): Promise<void> {
@@ -119,7 +119,47 @@ async function comeAndGo(world: ClusterSimulation): Promise<void> {
   expect(world.store.list('v1/secrets', 'blog')).toEqual([])
 }
 
+const GENERATED = { ...BLOG, password: {} }
+const SUPPLIED = { ...SHOP, password: { secretRef: { name: 'own' } } }
+const passwordOf = (world: ClusterSimulation, user: string) =>
+  fieldOf(secretOf(world, user), 'password')
+const isInForce = (world: ClusterSimulation, user: string) =>
+  world.auth.call({ type: 'login', user, password: passwordOf(world, user)! }, undefined).kind ===
+  'done'
+
+function supply(world: ClusterSimulation, password: string): void {
+  if (!world.store.find(secretAt('prod', 'own'))) createSecret(world, 'prod', 'own')
+  world.store.patch(secretAt('prod', 'own'), { data: { password: btoa(password) } })
+  world.skip(READ_AGAIN_MS)
+}
+
+async function passwordsComeAndGo(world: ClusterSimulation): Promise<void> {
+  const { auth } = world
+  await started(world, 5)
+  await declare(world, [SHOP, BLOG])
+  const users = [auth.users.get('shop'), auth.users.get('blog')]
+  supply(world, 'first')
+  await declare(world, [SUPPLIED, GENERATED])
+  expect([passwordOf(world, 'shop'), isInForce(world, 'shop'), isInForce(world, 'blog')]).toEqual([
+    'first',
+    true,
+    true,
+  ])
+  supply(world, 'second')
+  await world.until(
+    'shop has the second',
+    () => passwordOf(world, 'shop') === 'second' && isInForce(world, 'shop'),
+  )
+  expect(auth.loggedOut.toSorted()).toEqual(['blog', 'shop', 'shop'])
+  await declare(world, [SHOP, GENERATED])
+  expect([passwordOf(world, 'shop'), auth.users.get('shop')?.password]).toEqual([undefined, ''])
+  // Neither user was recreated, which would have failed the calls of its certificate.
+  expect(auth.users.get('shop')).toBe(users[0])
+  expect(auth.users.get('blog')).toBe(users[1])
+}
+
 describeScenarios([
+  ['passwords are added, changed and removed, and each is set once', ONE, passwordsComeAndGo, 5],
   [
     'users exist before auth begins, change, and are deleted only after auth has ended',
     ONE,
@@ -324,4 +364,112 @@ test('auth begins only once every member takes certificates as users', async () 
   await world.until('auth is on', () => world.auth.isEnabled)
   const pods = world.kubernetes.pods()
   expect(pods.filter((pod) => !JSON.stringify(pod).includes('-trusted-ca-file'))).toEqual([])
+})
+
+test('a password in force is not set again after a restart, a renewal, another user or a rebuild', async () => {
+  const world = await worldWith([GENERATED])
+  const password = passwordOf(world, 'blog')
+  expect(fieldOf(secretOf(world, 'blog'), 'username')).toBe('blog')
+  world.replaceOperators(world.newestRenderer)
+  await declare(world, [GENERATED, SHOP])
+  const certificate = fieldOf(secretOf(world, 'blog'), 'tls.crt')
+  world.skip(61 * DAY_MS)
+  await world.until(
+    'it is renewed',
+    () => fieldOf(secretOf(world, 'blog'), 'tls.crt') !== certificate,
+  )
+
+  // A rebuilt cluster has the archived users and a new CA, and finds the Secret in blog's namespace.
+  const rebuilt = new ClusterSimulation({ seed: 2, spec: ONE })
+  await started(rebuilt)
+  for (const [name, user] of world.auth.users) rebuilt.auth.users.set(name, user)
+  for (const [name, role] of world.auth.roles) rebuilt.auth.roles.set(name, role)
+  rebuilt.auth.isEnabled = true
+  const { name, annotations } = secretOf(world, 'blog')!.metadata
+  const survivor = { ...secretOf(world, 'blog'), metadata: { name, annotations } }
+  rebuilt.store.create(secretAt('blog', 'raftbase'), survivor)
+  await declare(rebuilt, [GENERATED])
+  expect([passwordOf(rebuilt, 'blog'), isInForce(rebuilt, 'blog')]).toEqual([password, true])
+  expect([world.auth.loggedOut, rebuilt.auth.loggedOut]).toEqual([[], []])
+})
+
+test('a password that was changed by hand is reverted, and a renamed user gets a new one', async () => {
+  const world = await worldWith([GENERATED])
+  const password = passwordOf(world, 'blog')
+  world.auth.byHand({ type: 'setPassword', user: 'blog', password: 'other' })
+  world.skip(READ_AGAIN_MS)
+  await world.until('it is back', () => world.auth.users.get('blog')?.password === password)
+  await declare(world, [{ ...GENERATED, name: 'blog-2' }])
+  expect([passwordOf(world, 'blog-2') === password, isInForce(world, 'blog-2')]).toEqual([
+    false,
+    true,
+  ])
+})
+
+test('an unusable password Secret affects only its user, who keeps its password', async () => {
+  const world = await worldWith([BLOG])
+  await declare(world, [SUPPLIED, BLOG, { ...SHOP, name: 'new', password: {} }], 'SecretMissing')
+  await world.until(
+    'the others are ready',
+    () => reasonsOf(world)?.join() === 'SecretMissing,UsersApplied,UsersApplied',
+  )
+  expect(world.status.users?.[0]?.message).toContain('kubectl create secret generic own -n prod')
+  supply(world, 'good')
+  await says(world, 'UsersApplied')
+  supply(world, 'bad\n')
+  await says(world, 'PasswordInvalid')
+  await world.runSteps(10)
+  expect([passwordOf(world, 'shop'), isInForce(world, 'shop'), world.status.problem]).toEqual([
+    'good',
+    true,
+    'PasswordInvalid',
+  ])
+})
+
+test('compact and admin are roles, and the status says what waits for feature level 5', async () => {
+  const world = new ClusterSimulation({ seed: 1, spec: ONE })
+  await started(world, 5)
+  world.members.raft!.level = 4
+  await declare(world, [SHOP, BLOG])
+  const { users } = world.auth
+  const ops = { name: 'ops', admin: true }
+  await declare(world, [{ ...SHOP, compact: true }, GENERATED, ops], 'FeatureLevelTooLow')
+  await world.until(
+    'both wait',
+    () => reasonsOf(world)?.join() === 'FeatureLevelTooLow,FeatureLevelTooLow,UsersApplied',
+  )
+  expect(world.auth.loggedOut).toEqual([])
+  world.members.raft!.level = 5
+  await says(world, 'UsersApplied')
+  expect([users.get('shop'), users.get('ops')?.isRoot, isInForce(world, 'blog')]).toEqual([
+    { isRoot: false, roles: ['raftbase-user:shop', 'raftbase-compact'] },
+    true,
+    true,
+  ])
+  await declare(world, [SHOP, { ...SHOP, name: 'ops' }])
+  expect([users.get('shop')?.roles, users.get('ops')?.isRoot]).toEqual([
+    ['raftbase-user:shop'],
+    false,
+  ])
+})
+
+test('a Secret from before the key username is not rewritten, since tools restart pods for that', async () => {
+  const world = await worldWith([SHOP])
+  world.store.patch(secretAt('prod', 'demo-user-shop'), { data: { username: null } })
+  const before = secretOf(world, 'shop')?.metadata.resourceVersion
+  world.replaceOperators(world.newestRenderer)
+  await declare(world, [SHOP, GENERATED])
+  expect(secretOf(world, 'shop')?.metadata.resourceVersion).toBe(before)
+})
+
+test('twenty users with passwords need no client certificates, and then nothing is asked', async () => {
+  const tls = { client: { source: 'SelfManaged', mode: 'Server' } }
+  const users = Array.from({ length: 20 }, (_, at) => ({ ...SHOP, name: `u${at}`, password: {} }))
+  const world = await worldWith(users, { spec: { ...ONE, tls } })
+  await says(world, 'UsersApplied')
+  expect(users.filter(({ name }) => !isInForce(world, name))).toEqual([])
+  await world.runSteps(140)
+  const { loginCount } = world.auth
+  await world.runSteps(140)
+  expect([world.auth.loginCount, world.auth.loggedOut]).toEqual([loginCount, []])
 })

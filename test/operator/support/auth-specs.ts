@@ -3,6 +3,7 @@
 type Json = Readonly<Record<string, unknown>>
 
 const TLS = { client: { source: 'SelfManaged' } }
+const SERVER_ONLY = { client: { ...TLS.client, mode: 'Server' } }
 const ON = { enabled: true, rootCredentialsSecretRef: { name: 'demo.root-1' } }
 const WITH_USERS = { tls: TLS, auth: ON }
 const NEEDS_TLS = /spec\.auth\.enabled requires spec\.tls\.client/
@@ -34,6 +35,20 @@ export const AUTH_ACCEPTED: readonly (readonly [string, Json])[] = [
       ),
     ),
   ],
+  ['an administrator without permissions', declaring({ name: 'ops', admin: true })],
+  [
+    'users with passwords and without client certificates',
+    {
+      tls: SERVER_ONLY,
+      auth: {
+        ...ON,
+        users: [
+          { ...SHOP, password: {} },
+          { name: 'a', compact: true, password: { secretRef: { name: 'a' } } },
+        ],
+      },
+    },
+  ],
   ['users', WITH_USERS],
   ['users without certificates', { tls: { client: { ...TLS.client, mode: 'Server' } }, auth: ON }],
   ['auth that says nothing', { auth: {} }],
@@ -47,6 +62,12 @@ export const AUTH_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
     { tls: { client: { ...TLS.client, mode: 'Server' } }, auth: { sharedAccess: true } },
     /with the mode Mutual/,
   ],
+  [
+    'a user with neither a password nor client certificates',
+    { tls: SERVER_ONLY, auth: { users: [{ ...SHOP, name: 'a', password: {} }, SHOP] } },
+    /give every user a password/,
+  ],
+  ['a user that may do nothing', declaring({ name: 'a', admin: false }), /may do nothing/],
   ['a user that is declared twice', declaring(SHOP, SHOP), /Duplicate value/],
   ['the user root', declaring({ ...SHOP, name: 'root' }), /belong to the operator/],
   [

@@ -595,7 +595,7 @@ export class StateMachine {
       case 'alarm':
         return this.#changeAlarm(request)
       case 'auth': {
-        const refusal = this.#auth.apply(request.change)
+        const refusal = this.#auth.apply(request.change, this.level)
         return refusal === undefined ? { type: 'auth' } : this.#refused(refusal)
       }
       case 'login':

@@ -10,6 +10,8 @@ import {
   type AuthChange,
   type AuthRefusal,
   type AuthState,
+  PASSWORD_LEVEL,
+  PASSWORD_ROLE,
   type Principal,
   type Role,
   type RoleChange,
@@ -117,9 +119,10 @@ export class AuthStore {
 
   /**
    * Returns the reason if the change is refused. It keeps no reference to the bytes of `change`.
+   * `level` is the cluster's feature level.
    */
-  apply(change: AuthChange): AuthRefusal | undefined {
-    if ('user' in change) return this.#changeUser(change)
+  apply(change: AuthChange, level = 0): AuthRefusal | undefined {
+    if ('user' in change) return this.#changeUser(change, level)
     if ('role' in change) return this.#changeRole(change)
     return change.action === 'enable' ? this.#enable() : this.#disable()
   }
@@ -139,7 +142,7 @@ export class AuthStore {
     this.#disabledRevision = this.#revision
   }
 
-  #changeUser(change: UserChange): AuthRefusal | undefined {
+  #changeUser(change: UserChange, level: number): AuthRefusal | undefined {
     const { user: name } = change
     const user = this.#users.get(name)
     if (change.action === 'addUser') {
@@ -155,8 +158,10 @@ export class AuthStore {
       case 'deleteUser':
         return isProtected ? 'invalidAuthChange' : this.#delete(this.#users, user)
       case 'changePassword': {
-        const password = this.#password(user.hasNoPassword ? EMPTY_BYTES : change.passwordHash)
-        return this.#save(this.#users, { ...user, ...password })
+        const mayGainOne = level >= PASSWORD_LEVEL && user.roles.includes(PASSWORD_ROLE)
+        const hasNoPassword = user.hasNoPassword && !mayGainOne
+        const password = this.#password(hasNoPassword ? EMPTY_BYTES : change.passwordHash)
+        return this.#save(this.#users, { ...user, hasNoPassword, ...password })
       }
       case 'grantRole':
         // The role root has its permissions even if it was never added.

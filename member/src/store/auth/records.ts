@@ -11,6 +11,13 @@ export const ROOT_NAME = 'root'
 /** The role with this name lets its users compact the history. */
 export const COMPACT_ROLE = 'raftbase-compact'
 
+/**
+ * As in etcd, a user that was created without a password ignores a new one. From `PASSWORD_LEVEL`
+ * on, a user with this role accepts it, and so need not be recreated, which would fail its calls.
+ */
+export const PASSWORD_ROLE = 'raftbase-password'
+export const PASSWORD_LEVEL = 5
+
 export interface User {
   readonly name: string
   /** The bcrypt hash. If it is empty, no password matches. */

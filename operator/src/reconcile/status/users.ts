@@ -6,9 +6,12 @@ import type { FindingOf, ReasonOf } from '../../api/conditions.ts'
 import type { Notice, UserStatus } from '../../api/crd-types.gen.ts'
 import {
   ACCEPT_SECRETS_ANNOTATION,
+  COMPACT_LEVEL,
+  type DeclaredUser,
   declaredUsers,
   issuerNameOf,
   managesUsers,
+  PASSWORD_LEVEL,
   secretKeyOf,
   sharedUserOf,
   USER_ROLE_PREFIX,
@@ -40,10 +43,11 @@ const NAMED_MAX = 3
 export function userStatuses(model: Model): readonly (UserStatus & UserState)[] {
   const differences = differencesOf(model)
   const owners = usersWithSecrets(model)
-  const declared = declaredUsers(model.cluster).map(({ name, secret }) => {
+  const declared = declaredUsers(model.cluster).map((user) => {
+    const { name, secret } = user
     const owner = owners.find((one) => one.name === name)
     const ofSecret = secret === undefined ? undefined : secretState(model, secret, owner)
-    const ofUser = userState(model, name, differences)
+    const ofUser = userState(model, name, differences) ?? loginState(model, user, owner)
     const isSecretFirst = ofUser === undefined || (!isProblem(ofUser) && isProblem(ofSecret))
     const notAfter =
       owner?.barrier?.reason === 'Forbidden'
@@ -117,6 +121,26 @@ function userState(
     name === sharedUserOf(model.cluster) ? 'remove it from spec.auth' : 'rename the entry'
   const message = `a user with this name exists without the role ${USER_ROLE_PREFIX}${name}, so the operator does not change it: ${entry}, or delete that user`
   return { reason: 'UserConflict', message }
+}
+
+/** Describes a user for which the operator has no change to make. */
+function loginState(
+  { observed }: Model,
+  { name, password, compact, admin }: DeclaredUser,
+  owner: UserWithSecret | undefined,
+): UserState | undefined {
+  if (owner?.passwordProblem !== undefined) return owner.passwordProblem
+  const { passwords, featureLevel = 0 } = observed.auth?.report?.users ?? {}
+  const tooLow = (what: string, level: number): UserState => {
+    const message = `${what} needs feature level ${level}, and the cluster is at ${featureLevel}: set spec.version to 0.8.0 or later, and wait for the rollback window to close`
+    return { reason: 'FeatureLevelTooLow', message }
+  }
+  const result = passwords?.get(name)
+  if (result === 'noPassword') return tooLow('a password for a user that had none', PASSWORD_LEVEL)
+  if (compact && !admin && featureLevel < COMPACT_LEVEL) return tooLow('compact', COMPACT_LEVEL)
+  if (password === undefined || result === 'accepted') return undefined
+  const silence = observed.auth?.silence ? ` (${observed.auth.silence})` : ''
+  return { reason: 'UsersPending', message: `the password is not verified yet${silence}` }
 }
 
 function unobserved({ cluster, observed: { auth } }: Model) {
@@ -194,7 +218,7 @@ function sharedUserNotice(model: Model): readonly Notice[] {
 /** `shop` also covers `shopping`. Equal texts, and `shop` beside `shop-orders`, are intended. */
 function overlapNotice({ cluster }: Model): readonly Notice[] {
   const prefixes = (cluster.spec.auth?.users ?? [])
-    .flatMap(({ name, permissions }) =>
+    .flatMap(({ name, permissions = [] }) =>
       permissions.flatMap(({ names = [], keys = [] }) =>
         [...names, ...keys].map((text) => ({ name, text })),
       ),

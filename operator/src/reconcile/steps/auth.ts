@@ -121,11 +121,12 @@ function whyNotYet({ hasFormed, members, electorate, cluster }: Facts): AuthStat
       `this version without trouble for ${seconds} s; lower spec.update.progressDeadlineSeconds to have it sooner`
     return { reason: 'FeatureLevelTooLow', message }
   }
-  const hasUsers = declaredUsers(cluster).length > 0
-  const plain = members.filter(({ pod }) => pod && !(hasUsers ? pod.isMutual : pod.isSecure))
+  const needsMutual =
+    declaredUsers(cluster).length > 0 && cluster.spec.tls?.client?.mode === 'Mutual'
+  const plain = members.filter(({ pod }) => pod && !(needsMutual ? pod.isMutual : pod.isSecure))
   if (plain.length === 0) return undefined
   const names = plain.map(({ name }) => name).join(', ')
-  const why = hasUsers
+  const why = needsMutual
     ? 'only then do certificates identify users'
     : 'no password is sent in the clear'
   const message = `spec.tls.client has to be rolled out to ${names} first: ${why}`

@@ -96,7 +96,7 @@ export function formerSecrets({ cluster, observed }: Model) {
 /** Returns the write that the Secret needs, if the operator may and can write it. */
 export function writeOf(
   model: Model,
-  { name, secret, live, barrier }: UserWithSecret,
+  { name, secret, live, barrier, isPasswordOutdated }: UserWithSecret,
 ): Extract<UserSecretAction, { type: 'writeUserSecret' }> | undefined {
   const { cluster, observed } = model
   const ca = observed.tls?.ca?.facts
@@ -109,6 +109,7 @@ export function writeOf(
   if (live?.user !== name) why ??= 'it names another user'
   if (live?.endpoints !== endpoints) why ??= 'the address has changed'
   if (!isSameSet(live?.facts.trusts ?? [], trustedOf(ca))) why ??= 'the trusted CAs have changed'
+  if (isPasswordOutdated === true) why ??= 'its password has changed'
   if (why === undefined) return undefined
   const leaf = outlasting(order, live?.facts, observed.now)
   const over = live && overOf(live)

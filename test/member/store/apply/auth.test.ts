@@ -115,6 +115,28 @@ test('the role raftbase-compact allows a compaction from feature level 5, and no
   expect(apply(machine, compaction, app)).toBe('permissionDenied')
 })
 
+test('a user without a password gains one only with the role raftbase-password, from level 5', () => {
+  const { machine } = enabled()
+  const role = 'raftbase-password'
+  const gainsOne = (user: string) => {
+    change(machine, { action: 'changePassword', user, ...PASSWORD })
+    const { hasNoPassword, passwordHash } = machine.auth.users.get(user)!
+    return [!hasNoPassword, passwordHash.length > 0]
+  }
+  change(machine, { action: 'addRole', role })
+  for (const user of ['with', 'without'])
+    change(machine, { action: 'addUser', user, ...PASSWORD, hasNoPassword: true })
+  change(machine, { action: 'grantRole', user: 'with', role })
+  apply(machine, { type: 'memberAttributes', ...MEMBER, level: 5 })
+  apply(machine, { type: 'finalize', level: 4, epoch: undefined }, ROOT)
+  expect(gainsOne('with')).toEqual([false, false])
+  apply(machine, { type: 'finalize', level: 5, epoch: undefined }, ROOT)
+  expect([gainsOne('with'), gainsOne('without')]).toEqual([
+    [true, true],
+    [false, false],
+  ])
+})
+
 test('administration is refused to anonymous callers and users, and allowed to the member itself', () => {
   const { machine, app } = enabled()
   const requests: RequestBody[] = [
