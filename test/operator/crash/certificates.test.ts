@@ -2,7 +2,7 @@
 // issued, renewed and rotated, and no party ever stops trusting one that it needs.
 
 import { expect } from 'vitest'
-import type { CertificatePair } from '../../../lib/pki/certificate.ts'
+import { type CertificatePair, createCa } from '../../../lib/pki/certificate.ts'
 import { createCompanyCa, tlsSecretData, memberLeaf } from '../support/provided-certificates.ts'
 import { CLUSTER, KEY } from './scene.ts'
 import { bootstrap, describeScenarios, isSettled, type NamedScenario } from './suite.ts'
@@ -123,6 +123,29 @@ const SCENARIOS: readonly NamedScenario[] = [
         )
         await world.until('every certificate is in force', isIssued(world))
       }
+    },
+    11,
+  ],
+  [
+    'a provided CA is renewed, and outlives its original certificate',
+    { tls: { peer: GIVEN, client: GIVEN } },
+    async (world) => {
+      const dates = { notBeforeMs: world.nowMs - DAY_MS, notAfterMs: world.nowMs + 29 * DAY_MS }
+      const data = tlsSecretData(createCa({ commonName: 'company', ...dates }), [])
+      const metadata = { name: GIVEN_SECRET.name }
+      world.store.create(GIVEN_SECRET, { apiVersion: 'v1', kind: 'Secret', metadata, data })
+      await secured(world)
+      for (let round = 0; round < 2; round += 1) {
+        const before = field(world, 'ca', 'tls.crt')
+        world.skip(20 * DAY_MS)
+        await world.until('it is renewed', () => field(world, 'ca', 'tls.crt') !== before)
+        await world.until('every Secret has it', () =>
+          LEAVES.every((leaf) => field(world, leaf, 'ca.crt') === field(world, 'ca', 'tls.crt')),
+        )
+        await world.runSteps(4)
+        await world.until('every certificate is in force', isIssued(world))
+      }
+      expect(field(world, 'ca', 'tls.key')).toBe(data['tls.key'])
     },
     11,
   ],

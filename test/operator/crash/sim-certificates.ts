@@ -240,7 +240,7 @@ export class SimCertificates {
   }
 
   /**
-   * Checks that a signing key stays while it is needed: the current CA remains, or the next CA
+   * Checks that a signing key stays while it is needed: the current key remains, or the next CA's
    * replaces it.
    */
   #checkCa(): void {
@@ -262,7 +262,7 @@ export class SimCertificates {
       this.#holds(before.next === current, 'only the next authority takes the place of the current')
       const previous = textIn(secret, 'previous.crt')
       this.#holds(
-        previous !== undefined && sha256Of(this.#parse(previous)) === before.current,
+        previous !== undefined && keyOf(this.#parse(previous)) === before.current,
         'the authority before stays trusted',
       )
     } else if (before?.next !== undefined) {
@@ -354,12 +354,16 @@ function filesOf(certificate: string, caBundle: string, parse: Parse): Files {
   }
 }
 
-/** Returns the fingerprint of a certificate if the Secret also holds its key. */
+/** Identifies a certificate's key and subject, if the Secret also holds its private key. */
 function pairIn(secret: StoredObject, field: 'tls' | 'next', parse: Parse): string | undefined {
   const [certificate, key] = [textIn(secret, `${field}.crt`), textIn(secret, `${field}.key`)]
   if (certificate === undefined || key === undefined) return undefined
   const parsed = parse(certificate)
-  return parsed.checkPrivateKey(createPrivateKey(key)) ? sha256Of(parsed) : undefined
+  return parsed.checkPrivateKey(createPrivateKey(key)) ? keyOf(parsed) : undefined
+}
+
+function keyOf({ subject, publicKey }: X509Certificate): string {
+  return `${subject} ${publicKey.export({ type: 'spki', format: 'der' }).toString('hex')}`
 }
 
 function textIn(secret: StoredObject, field: string): string | undefined {
