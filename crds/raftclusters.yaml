@@ -2163,6 +2163,13 @@ spec:
                           description: >-
                             If true, the cluster continues from the restored revision, and so repeats later fencing tokens.
                             By default, the revision is raised above all of them.
+                        revisionClock:
+                          type: string
+                          enum: [Auto, Microseconds]
+                          description: >-
+                            Microseconds raises the revision to 15 digits. Set it for a backup that was taken before the store's
+                            revisions had 15 digits. The default, Auto, keeps 14 digits unless the backup or the
+                            archive shows 15. It has no effect with exactRevision.
                     adopt:
                       type: object
                       description: >-

@@ -19,6 +19,7 @@ export const ARCHIVE_SETTINGS = [
   's3-encryption',
   's3-kms-key-id',
   'storage-cacert',
+  'revision-clock',
 ] as const
 
 /** The location as the user wrote it, and the option or variable that has it. */

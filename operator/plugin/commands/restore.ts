@@ -1,5 +1,6 @@
 // `restore` creates a new RaftCluster from a backup. It never changes an existing one.
 
+import { REVISION_CLOCKS } from '../../../lib/revision-raise.ts'
 import { defined } from '../../../lib/defined.ts'
 import { EXIT_CLEAN } from '../../../lib/process/exit-codes.ts'
 import { isGood, type RaftBackup, readRaftBackup } from '../../src/api/backup.ts'
@@ -44,6 +45,12 @@ export const RESTORE: Command = {
     { name: 'from', value: 'FILE', help: 'from s3://BUCKET/KEY, pvc://CLAIM/PATH or a URL' },
     { name: 'sha256', value: 'HEX', help: 'reject the file unless it has this checksum' },
     { name: 'exact-revision', help: 'do not raise the revision, and so repeat fencing tokens' },
+    {
+      name: 'revision-clock',
+      value: 'CLOCK',
+      choices: REVISION_CLOCKS,
+      help: 'microseconds, for a backup from before the revisions had 15 digits',
+    },
     ...POINT_FLAGS,
     ...S3_FLAGS,
     { name: 'like', value: 'CLUSTER', help: 'copy the spec of this RaftCluster' },
@@ -81,11 +88,16 @@ async function run(invocation: Invocation): Promise<number> {
   }
   const model = await modelOf(api, flags, backup)
   const exact = flags.isSet('exact-revision') ? { exactRevision: true } : {}
+  const isMicroseconds = flags.text('revision-clock') === 'microseconds'
+  const clock = isMicroseconds ? { revisionClock: 'Microseconds' } : {}
   const manifest = {
     apiVersion: apiVersionOf(RAFT_CLUSTERS),
     kind: RAFT_CLUSTERS.kind,
     metadata: { name, namespace: api.namespace },
-    spec: { ...specOf(flags, model, backup), bootstrap: { restore: { ...restore, ...exact } } },
+    spec: {
+      ...specOf(flags, model, backup),
+      bootstrap: { restore: { ...restore, ...exact, ...clock } },
+    },
   }
   const dryRun = flags.text('dry-run') ?? 'none'
   const isDryRun = dryRun !== 'none' && dryRun !== 'false'

@@ -3,6 +3,7 @@
 // none of them can ever repeat it.
 
 import { defined } from '../../../lib/defined.ts'
+import type { RevisionClock } from '../../../lib/revision-raise.ts'
 import type { BackupLocation, PointInTimeSpec } from '../api/crd-types.gen.ts'
 import { encryptionFlags } from '../api/backup.ts'
 import type { KubeObject } from '../api/kube-object.ts'
@@ -80,6 +81,16 @@ export function buildRestoreJob(
     ],
     claim: claimName(name, 0),
   })
+}
+
+export function revisionClockOf({ spec }: RestoreContext['cluster']): RevisionClock {
+  return spec.bootstrap?.restore?.revisionClock === 'Microseconds' ? 'microseconds' : 'auto'
+}
+
+/** Versions 0.6.0 and 0.7.0 always count microseconds. They would refuse a flag, but not this. */
+function revisionClockEnvironment(cluster: RestoreContext['cluster']) {
+  const value = revisionClockOf(cluster)
+  return value === 'auto' ? [] : [{ name: 'RAFTBASE_REVISION_CLOCK', value }]
 }
 
 /** Every version knows these flags, and takes an amount only together with a compaction. */
@@ -184,6 +195,7 @@ function podOf(context: RestoreContext, source: RestoreSource, { command, args, 
         env: [
           ...memberEnvironment(cluster),
           { name: 'TMPDIR', value: SCRATCH.mountPath },
+          ...(claim === undefined ? [] : revisionClockEnvironment(cluster)),
           ...(access.env ?? []),
         ],
         resources: cluster.spec.resources,

@@ -16,6 +16,7 @@ import {
 const location = { pvc: { claimName: 'backups' } }
 const ASKS = { backup: { ...location, archive: { restoreOnCreate: true } } }
 const FILE = { url: 'https://example.org/demo.snap' }
+const OLDER_FILE = { ...FILE, revisionClock: 'Microseconds' }
 const POINT = { location, object: 'prod/demo/archive', pointInTime: { to: 'latest' } }
 
 const SCENARIOS: readonly NamedScenario[] = [
@@ -123,10 +124,11 @@ test('running members and retained volumes win over the archive', async () => {
 
 test.each([
   ['a file', 'new', FILE, /--if-blank$/],
-  ['a file', 'old', FILE, /--if-blank --bump-revision=\d{15} --mark-compacted$/],
+  ['a file', 'old', FILE, /--if-blank --bump-revision=\d{13,14} --mark-compacted$/],
+  ['an older file', 'old', OLDER_FILE, /--bump-revision=\d{15} --mark-compacted$/],
   ['an exact file', 'new', { ...FILE, exactRevision: true }, /--if-blank --bump-revision=0$/],
   ['its own archive', 'new', POINT, /--if-blank --take-over$/],
-  ['its own archive', 'old', POINT, /--if-blank --bump-revision=\d{15} --mark-compacted$/],
+  ['its own archive', 'old', POINT, /--if-blank --bump-revision=\d{13,14} --mark-compacted$/],
   ['an exact point', 'old', { ...POINT, exactRevision: true }, /--if-blank --bump-revision=0$/],
   ['another archive', 'new', { ...POINT, object: 'prod/other/archive' }, /--if-blank$/],
 ])('the restore of %s gives the %s image its flags', async (_, age, restore, flags) => {
@@ -135,4 +137,13 @@ test.each([
   world.createCluster()
   await world.until('it is restored', () => world.data.restoredCount === 1)
   expect(world.data.commands.get('demo-restore')).toMatch(flags)
+})
+
+test('the microsecond clock reaches the Job in a variable, which older images ignore', async () => {
+  const world = new ClusterSimulation({ seed: 1, spec: { bootstrap: { restore: OLDER_FILE } } })
+  world.createCluster()
+  await world.until('it is restored', () => world.data.restoredCount === 1)
+  expect(world.data.commands.get('demo-restore')).toMatch(/--if-blank$/)
+  const variable = { name: 'RAFTBASE_REVISION_CLOCK', value: 'microseconds' }
+  expect(JSON.stringify(world.store.list(JOBS))).toContain(JSON.stringify(variable))
 })

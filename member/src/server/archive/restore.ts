@@ -5,6 +5,8 @@ import { hash } from 'node:crypto'
 import { showTime } from '../../../../lib/point-in-time.ts'
 import type { LoadedBackup } from '../backup/reading.ts'
 import { describeState } from '../../store/node/snapshots/restore.ts'
+import { endOf } from './ancestry.ts'
+import { listTimelines } from './listing.ts'
 import { loadPoint, type ReplayOptions } from './replay.ts'
 import type { RestorePoint } from './restore-plan.ts'
 
@@ -32,5 +34,6 @@ export async function loadAsBackup(
     featureLevel: stateMachine.level,
     authEnabled: stateMachine.auth.isEnabled,
   }
-  return { snapshot: { stateMachine, description }, contents }
+  const archiveEnds = (await listTimelines(options.store)).map(endOf)
+  return { snapshot: { stateMachine, description, archiveEnds }, contents }
 }

@@ -2,7 +2,11 @@
 // state becomes a timeline of its own that replaces the current ones. Nothing is deleted.
 
 import { type Clock, pause, type Timers } from '../../../../lib/clock.ts'
-import { revisionRaiseOf } from '../../../../lib/revision-raise.ts'
+import {
+  type RaiseInputs,
+  type RevisionClock,
+  revisionRaiseOf,
+} from '../../../../lib/revision-raise.ts'
 import { encodeRequest } from '../../store/apply/request.ts'
 import type { StateMachine } from '../../store/apply/state-machine.ts'
 import { initialMembershipOf } from '../../store/node/start/recovery.ts'
@@ -11,7 +15,7 @@ import { encodeSnapshotStream } from '../../store/wal/snapshot-file.ts'
 import { BackupFailure } from '../backup/failure.ts'
 import type { StorageContext } from '../backup/storage.ts'
 import { currentTimelines, endOf } from './ancestry.ts'
-import { type Position, timelineOf, timelinesOf } from './catalog.ts'
+import { timelineOf, timelinesOf } from './catalog.ts'
 import type { Archive } from './log-file.ts'
 import { DEFAULT_POLICY } from './policy.ts'
 import { LOOK_MS, StartWatch } from './start-watch.ts'
@@ -25,6 +29,7 @@ interface RewindOptions extends Archive, StorageContext {
   readonly timers: Timers
   /** Returns 16 random hex digits. */
   readonly newId: () => string
+  readonly revisionClock: RevisionClock
 }
 
 interface Source {
@@ -36,14 +41,14 @@ interface Source {
 
 /** Resolves with the new timeline's name. Rejects if a cluster still writes to the archive. */
 export async function rewindArchive(options: RewindOptions, source: Source): Promise<string> {
-  const { store, clock, newId } = options
+  const { store, clock, newId, revisionClock } = options
   const clusterId = newId()
   await awaitSilence(options, clusterId)
-  const current = currentTimelines(timelinesOf(await store.list('')))
-  const ends = current.map(endOf)
+  const all = timelinesOf(await store.list(''))
   const timeMs = Math.floor(clock.wallMs())
-  const state = withNewLineage(source.stateMachine, { ends, timeMs, origin: newId() })
-  for (const one of current) {
+  const raising = { nowMs: timeMs, revisionClock, archiveEnds: all.map(endOf) }
+  const state = withNewLineage(source.stateMachine, newId(), raising)
+  for (const one of currentTimelines(all)) {
     const kind = one.name === source.timeline ? 'child' : 'replaced'
     await writeMark(options, one.name, { ...endOf(one), timeMs, kind, clusterId })
   }
@@ -74,16 +79,15 @@ async function awaitSilence(options: RewindOptions, clusterId: string): Promise<
 
 function withNewLineage(
   source: StateMachine,
-  { ends, timeMs, origin }: { ends: readonly Position[]; timeMs: number; origin: string },
+  origin: string,
+  raising: Omit<RaiseInputs, 'revision' | 'timeMs'>,
 ): StateMachine {
-  const { revision } = source.store
-  const known = [{ revision, timeMs: source.timeMs }, ...ends]
-  const raised = known.map((one) => one.revision + revisionRaiseOf({ ...one, nowMs: timeMs }))
-  const raise = { raiseRevisionBy: Math.max(...raised) - revision, compacts: true }
+  const inputs = { ...raising, revision: source.store.revision, timeMs: source.timeMs }
+  const raise = { raiseRevisionBy: revisionRaiseOf(inputs), compacts: true }
   const state = source.forNewCluster({ ...initialMembershipOf(origin, PLACEHOLDER), ...raise })
   // A cluster's first request gives it its lineage. This one changes nothing else.
   const request = { type: 'compaction', revision: state.store.revision } as const
-  const data = encodeRequest({ origin, sequence: 1, timeMs, request })
+  const data = encodeRequest({ origin, sequence: 1, timeMs: raising.nowMs, request })
   state.applyNormal(state.appliedIndex + 1, state.appliedTerm, data)
   if (state.lineage !== undefined) return state
   const remedy = 'restore it with "raftbase snapshot restore", and run "raftbase finalize"'

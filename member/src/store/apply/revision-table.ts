@@ -1,7 +1,7 @@
 // Records the time and the writer of each revision, as part of the replicated state. The table is
 // independent of compaction: it drops its oldest block when it outgrows a fixed bound.
 
-import { RevisionBlock, RunCursor, type RunWriter, SKIPPED } from './revision-block.ts'
+import { RevisionBlock, type Run, RunCursor, type RunWriter, SKIPPED } from './revision-block.ts'
 
 /** All members must drop the same blocks, so another bound needs a new feature level. */
 const TABLE_BYTES_MAX = 8 * 1024 * 1024
@@ -60,15 +60,33 @@ export class RevisionTable {
 
   /** Returns undefined for a revision that is too old, was skipped or does not exist yet. */
   describe(revision: number): RevisionInfo | undefined {
+    const run = revision > this.#store.revision ? undefined : this.#runOf(revision)
+    if (run === undefined || run.writer === SKIPPED) return undefined
+    return { timeMs: run.timeMs, user: run.writer }
+  }
+
+  /**
+   * Returns true if a raise has skipped this revision, which must have no record in the store. Before
+   * the time began nothing was trimmed, so a raise is the only cause there too.
+   */
+  isSkipped(revision: number): boolean {
+    const run = this.#runOf(revision)
+    if (run !== undefined) return run.writer === SKIPPED
+    // The table begins with an empty skipped run until it drops its first block.
+    const first = this.#blocks[0] && new RunCursor(this.#blocks[0].bytes)
+    return first?.next() === true && first.writer === SKIPPED
+  }
+
+  #runOf(revision: number): Omit<Run, 'revision'> | undefined {
     const block = this.#blocks.findLast(({ firstRevision }) => firstRevision <= revision)
-    if (block === undefined || revision > this.#store.revision) return undefined
+    if (block === undefined) return undefined
     let timeMs = 0
     let writer: RunWriter
     for (const run = new RunCursor(block.bytes); run.next() && run.revision <= revision; ) {
       timeMs = run.timeMs
       writer = run.writer
     }
-    return writer === SKIPPED ? undefined : { timeMs, user: writer }
+    return { timeMs, writer }
   }
 
   /**

@@ -146,6 +146,7 @@ export class StateMachine {
     this.#alarms = new Alarms(restored?.alarms)
     this.#auth = new AuthStore(restored?.auth)
     this.#time = new TimeState(this.#store, restored)
+    this.#store.gaps.skipRecord = this.#time.revisions
     this.#sessions = new ClientSessions(restored?.clientSessions)
     this.#appliedIndex = restored?.index ?? 0
     this.#appliedTerm = restored?.term ?? 0

@@ -26,7 +26,8 @@ import { type Refusal, refuse } from './refusal.ts'
 import { type ChangesResult, readChanges, readRevision } from './history.ts'
 import type { Location } from './record-log.ts'
 import { checkRange } from './request-shape.ts'
-import type { DeleteRequest, PutRequest, RangeQuery, TxnRequest } from './requests.ts'
+import type { DeleteRequest, PutRequest, RangeQuery, TxnOp, TxnRequest } from './requests.ts'
+import { RevisionGaps } from './revision-gaps.ts'
 import { CHEAP_COST_MAX, rangeCost, txnCost } from './read-cost.ts'
 import { SLICE_KEYS, SlicedRead } from './sliced-read.ts'
 import { SlicedTxn } from './sliced-txn.ts'
@@ -82,7 +83,16 @@ export type StoreWrite =
 /** A record takes at most this many bytes beside its key and value. */
 const RECORD_OVERHEAD_BYTES = 75
 
+/** The refusal that a transaction gets if it takes the branch. */
+type BranchRefusals = Readonly<Record<'success' | 'failure', Refusal | undefined>>
+
+function unlessRefused(result: TxnResult | Refusal, refusals: BranchRefusals): TxnResult | Refusal {
+  if (!result.ok) return result
+  return (result.succeeded ? refusals.success : refusals.failure) ?? result
+}
+
 export class Store {
+  readonly gaps: RevisionGaps
   readonly #state: State
   readonly #compactor: Compactor
   readonly #counts = new OperationCounts()
@@ -93,6 +103,7 @@ export class Store {
   constructor(restored?: { readonly state: State; readonly remembered: readonly Remembered[] }) {
     this.#state = restored?.state ?? new State()
     this.#compactor = new Compactor(this.#state, restored?.remembered)
+    this.gaps = new RevisionGaps(this.#state)
   }
 
   /** Main revision of the last change; 1 for a store that was never written to. */
@@ -197,7 +208,7 @@ export class Store {
 
   /**
    * Reads an interval at once. Many keys are better read in slices. Refuses an empty key, an
-   * unknown sort, and a future or compacted revision.
+   * unknown sort, and a future, compacted or skipped revision.
    */
   range(query: RangeQuery): RangeResult | Refusal {
     this.#checkIdle()
@@ -205,7 +216,7 @@ export class Store {
     this.#counts.range++
     const reason = checkRange(query)
     if (reason !== undefined) return refuse(reason, this.#state)
-    const refusal = refuseRevision(query, this.#state)
+    const refusal = refuseRevision(query, this.#state) ?? this.#refuseSkipped(query)
     return refusal ?? evaluateRange(this.#state, query, this.#state.revision)
   }
 
@@ -225,7 +236,7 @@ export class Store {
     const read = new SlicedRead(this.#state, new SliceBudget(sliceKeys))
     const oldest = read.oldestNeeded([{ type: 'range', range: query }])
     this.#counts.range++
-    return yield* this.#compactor.keeping(oldest, read.range(query))
+    return this.#refuseSkipped(query) ?? (yield* this.#compactor.keeping(oldest, read.range(query)))
   }
 
   /**
@@ -418,7 +429,9 @@ export class Store {
   /** Acts as `txn`, for a transaction that only reads (`isReadOnlyTxn`). */
   readTxn(request: TxnRequest): TxnResult | Refusal {
     invariant(isReadOnlyTxn(request), 'a transaction that writes is read')
-    return this.isWriting ? atOnce(this.readTxnInSlices(request)) : this.txn(request)
+    if (this.isWriting) return atOnce(this.readTxnInSlices(request))
+    const refusals = this.#refuseSkippedIn(request)
+    return unlessRefused(this.txn(request), refusals)
   }
 
   /** Returns true if `txn` or `readTxn` may block other work. */
@@ -436,9 +449,10 @@ export class Store {
     this.#checkIdle()
     const read = new SlicedRead(this.#state, new SliceBudget(sliceKeys))
     const oldest = read.oldestNeeded([...request.success, ...request.failure])
+    const refusals = this.#refuseSkippedIn(request)
     const result = yield* this.#compactor.keeping(oldest, read.txn(request))
     if (result.ok) this.#counts.addTxn(result)
-    return result
+    return unlessRefused(result, refusals)
   }
 
   /**
@@ -585,6 +599,27 @@ export class Store {
   capture(): StoreSnapshot {
     this.#checkIdle()
     return new StoreSnapshot(this.#state, this.#compactor.remembered)
+  }
+
+  #refuseSkipped({ revision = 0 }: RangeQuery): Refusal | undefined {
+    const end = revision > 0 ? this.gaps.endForRead(revision) : undefined
+    if (end === undefined) return undefined
+    return refuse('compacted', { revision: this.revision, compactRevision: end })
+  }
+
+  #refuseSkippedIn({ success, failure }: TxnRequest): BranchRefusals {
+    return {
+      success: this.#refuseSkippedAmong(success),
+      failure: this.#refuseSkippedAmong(failure),
+    }
+  }
+
+  #refuseSkippedAmong(ops: readonly TxnOp[]): Refusal | undefined {
+    for (const op of ops) {
+      const refusal = op.type === 'range' ? this.#refuseSkipped(op.range) : undefined
+      if (refusal !== undefined) return refusal
+    }
+    return undefined
   }
 
   #recordAt(location: Location): KeyValue | undefined {

@@ -14,6 +14,7 @@ import { IntervalIndex } from './interval-index.ts'
 import { CHANGE_BYTES, matchRuns, rowsOf, type WatchFilter } from './large-revision.ts'
 import type { KeyValue, Records } from './records.ts'
 import type { Refusal } from './refusal.ts'
+import type { RevisionGaps } from './revision-gaps.ts'
 import { SLICE_KEYS } from './sliced-read.ts'
 import { SliceBudget, type Slices } from './slices.ts'
 import type { TrimmedPrefixes } from './trimmed-prefixes.ts'
@@ -113,6 +114,7 @@ interface ReadStore {
   readonly revision: number
   readonly compactRevision: number
   readonly trimmed: TrimmedPrefixes
+  readonly gaps: RevisionGaps
   changes(
     from: number,
     maxCount: number,
@@ -244,6 +246,7 @@ export class Watchers {
 
   #readHistory(slice: HistorySlice): void {
     this.#endTrimmed()
+    this.#endSkipped()
     let lowest = Infinity
     for (const watcher of this.#allUnsynced) lowest = Math.min(lowest, watcher.nextRevision)
     if (lowest === Infinity) return
@@ -425,6 +428,17 @@ export class Watchers {
       if (!trimmed.hides(watcher.request, watcher.nextRevision)) continue
       this.remove(watcher)
       watcher.owner.compacted(Math.max(compactRevision, trimmed.revision))
+    }
+  }
+
+  /** Only the revision that a client has named can come from another history. */
+  #endSkipped(): void {
+    for (const watcher of this.#allUnsynced) {
+      if (watcher.nextRevision !== watcher.request.startRevision) continue
+      const end = this.#store.gaps.endForWatch(watcher.nextRevision)
+      if (end === undefined) continue
+      this.remove(watcher)
+      watcher.owner.compacted(end)
     }
   }
 

@@ -18,6 +18,7 @@ import {
   buildRestoreJob,
   RESTORE_RETRY_SECONDS,
   type RestoreSource,
+  revisionClockOf,
 } from '../../resources/restore.ts'
 import { act, type Action, isHeld, type StepResult, stop } from '../actions.ts'
 import type { Facts } from '../facts/facts.ts'
@@ -202,7 +203,8 @@ function check(facts: Facts, file: RestoreSource): Progress {
   const raisesItself =
     outcome.result === 'restored' ? outcome.revision > revision : outcome.raisesRevision === true
   const nowMs = Date.parse(facts.observed.now)
-  const amount = isExact(facts) ? 0 : revisionRaiseOf({ revision, nowMs })
+  const revisionClock = revisionClockOf(facts.cluster)
+  const amount = isExact(facts) ? 0 : revisionRaiseOf({ revision, nowMs, revisionClock })
   const bumpRevision = raisesItself ? undefined : amount
   const source = location.slice(0, SOURCE_LENGTH_MAX)
   return {

@@ -44,14 +44,15 @@ export const atTime = (timeMs: number): RestorePoint => ({ kind: 'time', timeMs 
 
 export class LogOnlyCluster implements ArchiveSource {
   state = blankState()
-  clockOffsetMs = 0
+  clockOffsetMs: number
   /** The entries up to this index are no longer served. */
   dropped = 0
   readonly #entries: Entry[] = []
   readonly #world: World
 
-  constructor(world: World) {
+  constructor(world: World, startMs = EPOCH_MS + world.nowMs) {
     this.#world = world
+    this.clockOffsetMs = startMs - (EPOCH_MS + world.nowMs)
     const [member] = this.state.members.values()
     this.commit({ ...member!, type: 'memberAttributes', level: FEATURE_LEVEL + 1 })
     this.commit({ type: 'finalize', level: FEATURE_LEVEL, epoch: undefined })

@@ -127,17 +127,30 @@ async function restored(...flags: string[]) {
 
 test('each restore of one file has a higher revision and another ID, unless it is exact', async () => {
   const [first, second] = [await restored(), await restored('--mark-compacted')]
-  expect(first.raise).toBeGreaterThan(1e14)
+  expect(first.raise).toBeGreaterThan(8e12)
+  expect(first.raise).toBeLessThan(1e14)
   expect(second.raise).toBeGreaterThan(first.raise)
   expect((await restored()).clusterId).not.toBe(first.clusterId)
   expect(await restored('--exact-revision')).toMatchObject({ raise: 0, stderr: '' })
+})
+
+test('the microsecond clock is chosen by a flag or a variable', async () => {
+  expect((await restored('--revision-clock=microseconds')).raise).toBeGreaterThan(1e14)
+  setVariables({ 'revision-clock': 'microseconds' })
+  expect((await restored()).raise).toBeGreaterThan(1e14)
+  expect((await restored('--exact-revision')).stderr).toContain('REVISION_CLOCK: ignored')
+  const { restore } = await prepare()
+  expect(await restore('--revision-clock=15')).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('auto or microseconds'),
+  })
 })
 
 test('several members are raised alike with -now, and are warned without it', async () => {
   setVariables(SETTINGS)
   const now = `--now=${new Date().toISOString()}`
   const b = await restored(now)
-  expect(b.raise).toBeGreaterThan(1e14)
+  expect(b.raise).toBeGreaterThan(8e12)
   expect(await restored(now, '--name=a', `--peer-url=${PEERS.a}`)).toEqual({ ...b, stderr: '' })
   expect(await restored()).toMatchObject({ raise: 0, stderr: expect.stringContaining('same -now') })
   expect((await restored('--now=2021-01-01T00:00Z')).stderr).toContain('over an hour')

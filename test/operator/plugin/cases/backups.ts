@@ -96,6 +96,8 @@ export function backupCases(scene: Scene): void {
     )
     const chosen = `${command} latest --timeline ${timeline} --exact-revision`
     expect(await scene.plugin.must(chosen)).toContain('exactRevision: true')
+    const older = `${command} latest --timeline ${timeline} --revision-clock microseconds`
+    expect(await scene.plugin.must(older)).toContain('revisionClock: Microseconds')
     for (const [point, message] of [
       ['latest', 'started empty beside an earlier history'],
       ['9', 'need --timeline: fedcba9876543210-1 ends at'],

@@ -110,7 +110,7 @@ export const ARCHIVING_MUTANTS: readonly Mutant[] = [
     {
       name: 'archive-repeats-tokens',
       what: 'a restore does not raise the revision',
-      from: '{ nowMs: clock.wallMs() }',
+      from: '{ nowMs: clock.wallMs(), revisionClock }',
       to: '0',
       discovery: 'a cluster that was only cut off finds its successor, and a person must choose',
       caughtBy: ['tokens'],

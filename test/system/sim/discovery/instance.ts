@@ -235,7 +235,16 @@ export class Instance {
       facts: { program: this.name, keepsDisk, voterCount, ...settings.place },
       localAddress: this.address!,
       warn,
-      archive: store && new EmbeddedArchive({ ...common, ...storage, store, warn, deployment }),
+      archive:
+        store &&
+        new EmbeddedArchive({
+          ...common,
+          ...storage,
+          store,
+          warn,
+          deployment,
+          revisionClock: 'auto',
+        }),
       mayRestore: store !== undefined,
       onRoute: (route) => {
         life.route = route

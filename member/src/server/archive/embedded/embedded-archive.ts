@@ -5,6 +5,7 @@
 import { invariant } from '../../../../../lib/assert.ts'
 import { backoffLimitMs } from '../../../../../lib/backoff.ts'
 import { showTime } from '../../../../../lib/point-in-time.ts'
+import type { RevisionClock } from '../../../../../lib/revision-raise.ts'
 import type { Warn } from '../../../client/warning-codes.ts'
 import type { Member } from '../../../store/node/member.ts'
 import { restoreDirectory, type RestoreOptions } from '../../../store/node/snapshots/restore.ts'
@@ -34,6 +35,7 @@ const NO_PROGRESS = { begin: () => undefined, add: () => undefined }
 
 interface Options extends EmbeddedOptions, Pick<RestoreOptions, 'fs'> {
   readonly warn: Warn
+  readonly revisionClock: RevisionClock
   readonly freeBytes: (directory: string) => Promise<number | undefined>
 }
 
@@ -85,7 +87,7 @@ export class EmbeddedArchive {
    * with the disk's error, the directory may hold an unfinished restore.
    */
   async restore(decision: RestoreDecision, target: Target): Promise<boolean> {
-    const { fs, clock, warn, store, freeBytes } = this.#options
+    const { fs, clock, warn, store, freeBytes, revisionClock } = this.#options
     const { directory, signal } = target
     try {
       const { snapshot } = await this.#load(decision, signal)
@@ -100,7 +102,7 @@ export class EmbeddedArchive {
         ...target,
         fs,
         file: '',
-        raiseRevisionBy: { nowMs: clock.wallMs() },
+        raiseRevisionBy: { nowMs: clock.wallMs(), revisionClock },
         compacts: !decision.isComplete,
         toleratesOtherFiles: true,
         freeBytes: () => freeBytes(directory),

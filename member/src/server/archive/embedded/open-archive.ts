@@ -53,7 +53,7 @@ export async function openArchive(
   choice: ArchiveChoice,
   { dataDir, log, warn, names, ca }: Program,
 ): Promise<OpenedArchive> {
-  const { location, storage, policy, keyFile } = readArchiveSettings(choice, dataDir)
+  const { location, storage, policy, keyFile, revisionClock } = readArchiveSettings(choice, dataDir)
   const closing = new AbortController()
   const { signal } = closing
   const context = { signal, warn: (detail: string) => log.warn({ detail }, 'storage warning') }
@@ -69,7 +69,8 @@ export async function openArchive(
     void probe(store, opening)
     const system = { fs: new DiskFileSystem(), clock: systemClock, timers: systemTimers, freeBytes }
     const deployment = names === undefined ? LONE_INSTANCES : discoveredDeployment(names, ca)
-    const archive = new EmbeddedArchive({ ...system, store, keys, policy, log, warn, deployment })
+    const settings = { store, keys, policy, revisionClock }
+    const archive = new EmbeddedArchive({ ...system, ...settings, log, warn, deployment })
     return { archive, close }
   } catch (error) {
     close()

@@ -9,6 +9,7 @@ import {
   unwrap,
 } from '../../../../../lib/config/typed-text.ts'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
+import { REVISION_CLOCKS } from '../../../../../lib/revision-raise.ts'
 import { ARCHIVE_SETTINGS, type ArchiveChoice } from '../../../config/archive-variables.ts'
 import { oneOf } from '../../../config/setting-values.ts'
 import { ENVIRONMENT_PREFIX } from '../../../config/settings.ts'
@@ -62,7 +63,9 @@ export function readArchiveSettings(choice: ArchiveChoice, dataDir: string) {
   }
   const retentionMs = read('retention', parseRetention) ?? DEFAULT_POLICY.retentionMs
   const policy = { ...DEFAULT_POLICY, retentionMs }
-  return { location, storage, policy, keyFile: read('encryption-key-file', parsePath) }
+  const keyFile = read('encryption-key-file', parsePath)
+  const revisionClock = read('revision-clock', oneOf(REVISION_CLOCKS)) ?? 'auto'
+  return { location, storage, policy, keyFile, revisionClock }
 }
 
 export function invalid(field: string, reason: string): RaftbaseError {

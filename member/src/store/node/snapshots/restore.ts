@@ -7,7 +7,11 @@ import type { InitialMember } from '../../../../../lib/contracts/identity.ts'
 import { join } from 'node:path'
 import { hasCode, RaftbaseError } from '../../../../../lib/errors.ts'
 import { restoredClusterIdOf } from '../../../../../lib/contracts/identity.ts'
-import { revisionRaiseOf } from '../../../../../lib/revision-raise.ts'
+import {
+  type DatedRevision,
+  type RaiseTime,
+  revisionRaiseOf,
+} from '../../../../../lib/revision-raise.ts'
 import { FEATURE_LEVEL } from '../../apply/request.ts'
 import type { StateMachine } from '../../apply/state-machine.ts'
 import { StateMachineRestorer } from '../../apply/state-restorer.ts'
@@ -81,6 +85,8 @@ export interface LoadedSnapshot {
   readonly description: SnapshotDescription
   /** This estimates the size of the state as a snapshot, if the file has another format. */
   readonly importedBytes?: number
+  /** For a point of an archive, these are the ends of all its timelines. */
+  readonly archiveEnds?: readonly DatedRevision[]
 }
 
 /**
@@ -157,7 +163,7 @@ export interface RestoreOptions {
    * old cluster add after the snapshot. Given the time of the restore, the amount is derived from it.
    * The cluster ID follows from the raised revision.
    */
-  readonly raiseRevisionBy: number | { readonly nowMs: number }
+  readonly raiseRevisionBy: number | RaiseTime
   /**
    * If true, earlier revisions become unreadable, so that watchers of the old cluster start over.
    */
@@ -191,9 +197,10 @@ export interface RestoredMember {
 export async function restoreDirectory(options: RestoreOptions): Promise<RestoredMember> {
   const { fs, directory, load = () => loadSnapshot(fs, options.file) } = options
   await refuseUsed(options)
-  const { stateMachine, description: source, importedBytes } = await load()
+  const loaded = await load()
+  const { description: source, importedBytes } = loaded
   await refuseWithoutSpace(options, importedBytes ?? source.bytes)
-  const { machine, identity } = rebootstrap(options, stateMachine, source)
+  const { machine, identity } = rebootstrap(options, loaded)
   await fs.makeDirectory(directory)
   const lock = await fs.lock(directory)
   try {
@@ -228,14 +235,12 @@ export async function isMembersOwn(
 
 function rebootstrap(
   options: RestoreOptions,
-  stateMachine: StateMachine,
-  source: SnapshotDescription,
+  { stateMachine, description: source, archiveEnds }: LoadedSnapshot,
 ): { readonly machine: StateMachine; readonly identity: Identity } {
   const { name, token, members, raiseRevisionBy: raise, compacts } = options
+  const known = { revision: source.revision, timeMs: stateMachine.timeMs, archiveEnds }
   const raiseRevisionBy =
-    typeof raise === 'number'
-      ? raise
-      : revisionRaiseOf({ ...raise, revision: source.revision, timeMs: stateMachine.timeMs })
+    typeof raise === 'number' ? raise : revisionRaiseOf({ ...raise, ...known })
   const membership = initialMembershipOf(token, members)
   const machine = stateMachine.forNewCluster({ ...membership, raiseRevisionBy, compacts })
   const made = identityOf({ token, name, members })

@@ -5,6 +5,7 @@ import type { ArchiveSpan } from '../../../../../lib/contracts/archive-report.ts
 import type { BackupRestored, RestoreSkipped } from '../../../../../lib/contracts/backup-result.ts'
 import { systemClock, systemTimers } from '../../../../../lib/clock.ts'
 import { isLatest, parsePointInTime } from '../../../../../lib/point-in-time.ts'
+import { isAheadOfClock } from '../../../../../lib/revision-raise.ts'
 import { hasEnded, parentOf } from '../../../server/archive/ancestry.ts'
 import { isBase, sizeOf, type Timeline, toSpan } from '../../../server/archive/catalog.ts'
 import { deleteTimeline } from '../../../server/archive/hand-over.ts'
@@ -15,6 +16,7 @@ import type { RestorePoint } from '../../../server/archive/restore-plan.ts'
 import { loadAsBackup } from '../../../server/archive/restore.ts'
 import { verifyTimeline } from '../../../server/archive/verify.ts'
 import { BackupFailure } from '../../../server/backup/failure.ts'
+import type { LoadedBackup } from '../../../server/backup/reading.ts'
 import { restoreBackup, type RestoreTarget } from '../../../server/backup/restore.ts'
 import { mustBeRecent, readMaxAgeMs } from './age.ts'
 import { readArchiveFlags } from './flags.ts'
@@ -84,7 +86,11 @@ export function runRestore(command: Command, argv: readonly string[]): Promise<n
       }
       return restoreBackup(target, {
         ...context,
-        load: async () => loadAsBackup({ ...(archive ??= await open(context)), point }),
+        load: async () => {
+          const loaded = await loadAsBackup({ ...(archive ??= await open(context)), point })
+          mustRaiseAlike(target, loaded)
+          return loaded
+        },
         beforeComplete: async (clusterId, { timeline, raftIndex }) => {
           if (!flags.isGiven('take-over')) return
           const facts = { timeline: timeline!, clusterId, timeMs: systemClock.wallMs() }
@@ -98,6 +104,20 @@ export function runRestore(command: Command, argv: readonly string[]): Promise<n
     }
     return { perform, describe: (result) => describeRestored(flags, target, result) }
   })
+}
+
+/** The raise follows a store that is ahead of the clock, so that store must not move meanwhile. */
+function mustRaiseAlike(
+  { members, raiseRevisionBy: raise }: RestoreTarget,
+  { snapshot: { archiveEnds = [] } }: LoadedBackup,
+): void {
+  if (members.length === 1 || typeof raise === 'number') return
+  const later = archiveEnds.filter(({ timeMs = 0 }) => timeMs > raise.nowMs)
+  if (!later.some((end) => isAheadOfClock(end, raise.nowMs))) return
+  const detail =
+    'the archive was written after -now by a store that is ahead of the revision clock, so the members would begin at different revisions'
+  const remedy = 'stop its archiver, and then restore every member again with a new -now'
+  throw new BackupFailure('ARCHIVE_IN_USE', detail, { remedy })
 }
 
 export function runDelete(command: Command, argv: readonly string[]): Promise<number> {

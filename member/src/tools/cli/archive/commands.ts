@@ -8,7 +8,7 @@ import {
 } from '../backup/commands.ts'
 import { CLIENT_SETTINGS, OUTPUT_SETTING } from '../client/settings.ts'
 import type { Command, CommandSetting } from '../command.ts'
-import { RESTORE_SETTINGS, SKIP_HASH_CHECK } from '../snapshot/commands.ts'
+import { RESTORE_SETTINGS, REVISION_CLOCK, SKIP_HASH_CHECK } from '../snapshot/commands.ts'
 
 const EXIT_CODES = '0 done, 1 failed (another try may help), 2 malformed command line, 3 refused'
 const LOCATION = [{ name: 'LOCATION' }]
@@ -194,6 +194,7 @@ and writes nothing before every file that it needs is verified.`,
         accepted: 'a file',
       },
       timeline('the timeline that has the point', 'the only one that has it'),
+      REVISION_CLOCK,
       OUTPUT_SETTING,
       KEY_FILE_SETTING,
       ...STORAGE_SETTINGS,

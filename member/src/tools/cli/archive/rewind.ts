@@ -11,6 +11,7 @@ import { loadBackup } from '../../../server/backup/reading.ts'
 import { readOptionalPath } from '../backup/flags.ts'
 import { type Context, runStorageCommand } from '../backup/storage-command.ts'
 import type { Command } from '../command.ts'
+import { readRevisionClock } from '../snapshot/raise.ts'
 import { readArchive } from './archive.ts'
 
 const LATEST = { kind: 'latest' } as const
@@ -27,6 +28,7 @@ export function runRewind(command: Command, argv: readonly string[]): Promise<nu
   return runStorageCommand<Rewound>(command, argv, (flags) => {
     const open = readArchive(flags)
     const file = readOptionalPath(flags, 'snapshot')
+    const revisionClock = readRevisionClock(flags)
     const point = flags.read<RestorePoint>('to', LATEST, (text) =>
       isLatest(text) ? { ok: true, value: LATEST } : parsePointInTime(text, systemClock.wallMs()),
     )
@@ -36,7 +38,7 @@ export function runRewind(command: Command, argv: readonly string[]): Promise<nu
     if (file !== undefined) flags.warnIfGiven(['timeline'], 'a snapshot replaces every timeline')
     return {
       perform: async (context) => {
-        const options = { ...(await open(context)), ...SYSTEM, point }
+        const options = { ...(await open(context)), ...SYSTEM, point, revisionClock }
         const loaded = await (file === undefined ? loadPoint(options) : loadFile(file, context))
         const { store, timeMs } = loaded.stateMachine
         const time = timeMs === 0 ? 'unknown' : showTime(timeMs)

@@ -1,5 +1,6 @@
 // The entries of `raftbase snapshot …` in the table of commands.
 
+import { REVISION_CLOCKS } from '../../../../../lib/revision-raise.ts'
 import { MEMBER_SETTINGS, type MemberSettingName } from '../../../config/settings.ts'
 import { CLIENT_SETTINGS, OUTPUT_SETTING } from '../client/settings.ts'
 import type { Command, CommandSetting } from '../command.ts'
@@ -35,6 +36,16 @@ export const SKIP_HASH_CHECK: CommandSetting = {
   accepted: 'no value',
 }
 
+export const REVISION_CLOCK: CommandSetting = {
+  name: 'revision-clock',
+  aliases: [],
+  isInEnvironment: true,
+  help: 'microseconds raises the revision to 15 digits; give it for a backup from before the store had such revisions',
+  fallback: 'auto, which keeps 14 digits unless the backup or the archive shows 15',
+  accepted: REVISION_CLOCKS.join(' or '),
+  words: REVISION_CLOCKS,
+}
+
 export const RESTORE_SETTINGS: readonly CommandSetting[] = [
   memberSetting('name'),
   memberSetting('data-dir'),
@@ -58,6 +69,7 @@ export const RESTORE_SETTINGS: readonly CommandSetting[] = [
     fallback: 'the clock, for a cluster of one; several members are not raised',
     accepted: 'a time like 2027-01-31T14:05:00Z',
   },
+  REVISION_CLOCK,
   {
     name: 'exact-revision',
     aliases: [],

@@ -3,7 +3,8 @@
 import { systemClock } from '../../../../../lib/clock.ts'
 import type { Parsed } from '../../../../../lib/config/typed-text.ts'
 import { parsePointInTime, showTime } from '../../../../../lib/point-in-time.ts'
-import { integerIn } from '../../../config/setting-values.ts'
+import { REVISION_CLOCKS, type RevisionClock } from '../../../../../lib/revision-raise.ts'
+import { integerIn, oneOf } from '../../../config/setting-values.ts'
 import type { RestoreTarget } from '../../../server/backup/restore.ts'
 import type { CommandFlags } from '../command-flags.ts'
 
@@ -24,8 +25,12 @@ export function readRaise(
   }
   const compacts = flags.isGiven('mark-compacted')
   if (chosen === 'now' || (chosen === undefined && memberCount === 1)) {
-    return { raiseRevisionBy: { nowMs: readNow(flags) }, compacts }
+    return {
+      raiseRevisionBy: { nowMs: readNow(flags), revisionClock: readRevisionClock(flags) },
+      compacts,
+    }
   }
+  flags.warnIfGiven(['revision-clock'], 'this restore does not raise the revision by the clock')
   // Members that each read their own clock would begin at different revisions.
   if (chosen === undefined) flags.warn(repeatedTokens())
   const raiseRevisionBy = flags.read('bump-revision', 0, integerIn(0, BUMP_MAX))
@@ -36,6 +41,10 @@ export function readRaise(
     flags.refuse({ field, reason: `is given without ${other}` })
   }
   return { raiseRevisionBy, compacts }
+}
+
+export function readRevisionClock(flags: CommandFlags): RevisionClock {
+  return flags.read('revision-clock', 'auto', oneOf(REVISION_CLOCKS))
 }
 
 function repeatedTokens(): string {
