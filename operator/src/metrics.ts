@@ -300,6 +300,11 @@ function registerCertificateGauges(perCluster: PerCluster): void {
       read: ({ certificates }) => certificates.map(({ role, notAfter }) => [[role], notAfter]),
     },
   )
+  perCluster(
+    'cluster_expiring_user_info',
+    'Always 1, for each user with a program that still uses a certificate in the last sixth of its lifetime.',
+    { labels: ['user'], read: ({ expiringUsers }) => expiringUsers.map((user) => [[user], 1]) },
+  )
 }
 
 function registerArchiveGauges(perCluster: PerCluster): void {
@@ -380,6 +385,7 @@ interface StatusFields {
   readonly operation:
     | { readonly type: string; readonly step: string; readonly sinceMs: number }
     | undefined
+  readonly expiringUsers: readonly string[]
   /** The times are in seconds since the Unix epoch. */
   readonly certificates: readonly {
     readonly role: string
@@ -411,6 +417,12 @@ function statusOf(object: KubeObject): StatusFields {
       const { role, healthy } = recordOf(item)
       return { role: typeof role === 'string' ? role : 'Unknown', isHealthy: healthy === true }
     }),
+    expiringUsers: (Array.isArray(status['notices']) ? status['notices'] : []).flatMap(
+      (item: unknown) => {
+        const { reason, user } = recordOf(item)
+        return reason === 'ClientCertificateExpiring' && typeof user === 'string' ? [user] : []
+      },
+    ),
     certificates: (Array.isArray(status['certificates']) ? status['certificates'] : []).flatMap(
       (item: unknown) => {
         const { role, notBefore, notAfter } = recordOf(item)

@@ -43,6 +43,11 @@ const CASES = [
   { series: `raftbase_archive_lag_seconds{${PROGRAM}}`, value: 60, firing: [] },
   { series: `raftbase_archive_lag_seconds{${PROGRAM}}`, value: 200, firing: [PROGRAM_LATE] },
   { series: `raftbase_archive_failing_tasks{${PROGRAM}}`, value: 1, firing: [PROGRAM_LATE] },
+  {
+    series: `raftbase_operator_cluster_expiring_user_info{${CLUSTER},user="shop"}`,
+    value: 1,
+    firing: ['RaftbaseClientCertificateExpiring'],
+  },
   { series: NEXT_RUN, value: 3600, firing: [] },
   { series: NEXT_RUN, value: 60, firing: ['RaftbaseBackupLate'] },
 ]

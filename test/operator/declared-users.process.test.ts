@@ -16,15 +16,16 @@ import { flexibleRateLimiter } from '../../member/src/sdk/adapters/rate-limit/ra
 import { SessionStore } from '../../member/src/sdk/adapters/session/session.ts'
 import { createAdapter } from '../../member/src/sdk/adapters/socket-io/socket-io.ts'
 import { connect, type OpenedCluster, openCluster } from '../../member/src/sdk/index.ts'
+import type { Status } from '../../member/src/wire/rest-contract.ts'
 import { readRaftCluster } from '../../operator/src/api/validate.ts'
 import { AuthClient } from '../../operator/src/member-client/auth-client.ts'
 import { MemberTrust } from '../../operator/src/member-client/trust.ts'
 import type { AuthChange } from '../../operator/src/reconcile/actions.ts'
 import { changeAuth, queryAuth } from '../../operator/src/reconcile/auth-calls.ts'
 import { userDifferences } from '../../operator/src/reconcile/facts/users.ts'
-import { leaf, testCa } from '../support/certificates.ts'
+import { leaf, testCa, VALID } from '../support/certificates.ts'
 import { DEADLINE_MS, eventually } from '../support/eventually.ts'
-import { ca, certificateFlags, client, startMember } from '../support/secure-member.ts'
+import { ca, certificateFlags, client, get, startMember } from '../support/secure-member.ts'
 
 const DENIED = { code: 'PERMISSION_DENIED' }
 const SHOP = { name: 'shop', permissions: [{ names: ['shop-'] }] }
@@ -38,7 +39,7 @@ const BLOG = {
 }
 
 async function startScene() {
-  const { cluster, member } = await startMember((one) => [
+  const { cluster, member, probes, api } = await startMember((one) => [
     ...certificateFlags(one),
     '-bcrypt-cost=4',
   ])
@@ -73,6 +74,12 @@ async function startScene() {
       await change({ type: 'changeUsers', users: [], changes: await changesFor(users) })
       expect(await changesFor(users)).toEqual([])
     },
+    outputs: () => cluster.outputs(),
+    metrics: async () => (await get(`${probes}/metrics`)).body,
+    async presented(): Promise<unknown> {
+      const { body } = await get(`${api}/v1/status`, { ca: ca.certificate, cert, key })
+      return (JSON.parse(body) as Status).tls?.clientCertificates
+    },
     async logIn(password: string): Promise<string | undefined> {
       const response = await caller.call(
         baseUrl,
@@ -102,8 +109,8 @@ async function startScene() {
       }
     },
     /** Replaces all files at once, as a kubelet does, and returns the directory. */
-    mount(name: string, user = name, issuer: CertificatePair = ca): string {
-      const pair = leaf(issuer, { commonName: user, hosts: [], usages: ['client'] })
+    mount(name: string, user = name, issuer: CertificatePair = ca, validity = VALID): string {
+      const pair = leaf(issuer, { commonName: user, hosts: [], usages: ['client'], ...validity })
       const files = {
         'ca.crt': issuer.certificate,
         'tls.crt': pair.certificate,
@@ -298,6 +305,28 @@ test('a program waits for the Secret of a rebuilt cluster, and follows a renamed
   await expect
     .poll(() => shop.instances())
     .toMatchObject([{ id: expect.stringMatching(/^shop-2\./), isSelf: true }])
+})
+
+const validity = (hours: number) => ({
+  ...VALID,
+  notAfterMs: Math.floor(Date.now() / 1000 + hours * 3600) * 1000,
+})
+
+test('a member reports the certificate of a program, which tells it of a renewal', async () => {
+  const scene = await startScene()
+  const [old, renewed] = [validity(2), validity(1)]
+  const reported = ({ notAfterMs }: typeof old) =>
+    expect.objectContaining({ commonName: 'shop', notAfter: new Date(notAfterMs).toISOString() })
+  await using shop = connect({ credentials: scene.mount('shop', 'shop', ca, old) })
+  await shop.kv.put('shop-key', 'value')
+  expect(await scene.presented()).toContainEqual(reported(old))
+  expect(await scene.metrics()).toContain(
+    `presented_certificate_expiry_seconds{common_name="shop"} ${old.notAfterMs / 1000}\n`,
+  )
+  // The first handshake counts for five minutes, so only an earlier expiry can show the report.
+  scene.mount('shop', 'shop', ca, renewed)
+  await expect.poll(() => scene.presented()).toContainEqual(reported(renewed))
+  expect(scene.outputs()).not.toContain('MaxListeners')
 })
 
 test('a wrong directory, or one beside discovery, is refused with the name of the setting', () => {

@@ -64,6 +64,11 @@ test('the gauges of a cluster reflect its status', async () => {
   ])
 })
 
+test('each user with an expiring certificate has a series', async () => {
+  const notices = [{ reason: 'ClientCertificateExpiring', user: 'shop' }, { reason: 'UserMissing' }]
+  expect(await scrape({ notices })).toEqual(['expiring_user_info user="shop" 1'])
+})
+
 test('a malformed status yields no gauges', async () => {
   const operation = { type: 'Rollout', step: 'WaitReady', startedAt: 'yesterday' }
   const conditions = [{ type: 1 }, null, 'Ready']

@@ -114,6 +114,16 @@
         summary: An old CA certificate of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} expires soon
         description: Clients that have not read the renewed ca.crt will fail. The condition TLSReady gives the date.
         runbook_url: docs/alerts.md#raftbaseoldcaexpiring
+    - alert: RaftbaseClientCertificateExpiring
+      # The operator decides, because it knows which certificates it has only just renewed.
+      expr: max by (namespace, name, user) (raftbase_operator_cluster_expiring_user_info) == 1
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: User {{ $labels.user }} of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} still uses a certificate that expires soon
+        description: Its program cannot reconnect after the expiry. The notice ClientCertificateExpiring gives the date.
+        runbook_url: docs/alerts.md#raftbaseclientcertificateexpiring
     - alert: RaftbaseBackupFailed
       expr: >-
         max by (namespace, name, reason) (

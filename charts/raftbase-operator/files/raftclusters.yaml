@@ -2311,11 +2311,14 @@ spec:
                       reason:
                         type: string
                         enum: [PoorPlacement, MovePending, MoveBlocked, RestartHeld, RequestIgnored, RequestCompleted, MemberSlow,
-                          UserMissing, UsersOverlap]
+                          UserMissing, UsersOverlap, ClientCertificateExpiring]
                         description: The kind of notice. MovePending and RequestCompleted need no action.
                       member:
                         type: string
                         description: The member that is waiting or slow.
+                      user:
+                        type: string
+                        description: The user whose certificate expires.
                       message:
                         type: string
                         description: The cause and the remedy.

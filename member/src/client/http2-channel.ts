@@ -2,7 +2,9 @@
 // member is down, hangs or has no leader.
 
 import { Buffer } from 'node:buffer'
+import { X509Certificate } from 'node:crypto'
 import { systemClock, type TimerHandle, type Timers } from '../../../lib/clock.ts'
+import { RELOADED_HEADER } from '../net/tls/client-certificates.ts'
 import { INADEQUATE_SECURITY } from '../net/tls/http2-refusal.ts'
 import { MessageReader, PREFIX_BYTES } from '../net/grpc/message-reader.ts'
 import { CODES, type Code, OK, status, type Status } from '../net/grpc/status.ts'
@@ -170,6 +172,11 @@ export class Http2Channel implements Channel {
 
   /** The changes apply to later connections. The current one stays in use. */
   redirect(changes: Partial<Pick<ChannelOptions, 'endpoints' | 'credentials'>>): void {
+    const cert = changes.credentials?.cert
+    if (cert !== undefined && cert !== this.#options.credentials.cert) {
+      const certificate = new X509Certificate(cert)
+      for (const connection of this.#open) connection.reportReload(certificate)
+    }
     this.#options = { ...this.#options, ...changes }
     this.#unusable.clear()
   }
@@ -442,6 +449,18 @@ class Connection {
     })
     stream.write(framed(new Uint8Array(0)), true)
     return true
+  }
+
+  /**
+   * Tells the member which certificate the next connection will have. Otherwise it would report this
+   * program as one that must restart, and reconnecting would interrupt its streams.
+   */
+  reportReload({ validFromDate, validToDate }: X509Certificate): void {
+    if (!this.isUsable) return
+    const fields = this.#fieldsOf(PROBE_PATH)
+    fields.push([RELOADED_HEADER, `${validFromDate.getTime()}-${validToDate.getTime()}`])
+    const stream = this.#session.request(fields, { headers() {}, data() {}, closed() {} })
+    stream.write(framed(new Uint8Array(0)), true)
   }
 
   evacuate(): void {

@@ -202,6 +202,21 @@ const TlsUseSchema = Type.Object({
 export const TlsSchema = Type.Object({
   client: Type.Optional(TlsUseSchema),
   peer: Type.Optional(TlsUseSchema),
+  clientCertificates: Type.Optional(
+    Type.Array(
+      Type.Object({
+        commonName: Type.String({
+          description: "The certificate's common name, which is its user.",
+        }),
+        notBefore: Type.String({ description: 'When it became valid, in RFC 3339 format.' }),
+        notAfter: Type.String({ description: 'When it expires, in RFC 3339 format.' }),
+      }),
+      {
+        description:
+          'For each of at most 128 common names, the first to expire among the certificates of open connections and of those opened in the last five minutes.',
+      },
+    ),
+  ),
 })
 
 const ConfigFileSchema = Type.Object({

@@ -1011,9 +1011,11 @@ export type PlacementStatus = {
 
 export type Notice = {
   /** The kind of notice. MovePending and RequestCompleted need no action. */
-  readonly reason: 'PoorPlacement' | 'MovePending' | 'MoveBlocked' | 'RestartHeld' | 'RequestIgnored' | 'RequestCompleted' | 'MemberSlow' | 'UserMissing' | 'UsersOverlap'
+  readonly reason: 'PoorPlacement' | 'MovePending' | 'MoveBlocked' | 'RestartHeld' | 'RequestIgnored' | 'RequestCompleted' | 'MemberSlow' | 'UserMissing' | 'UsersOverlap' | 'ClientCertificateExpiring'
   /** The member that is waiting or slow. */
   readonly member?: string
+  /** The user whose certificate expires. */
+  readonly user?: string
   /** The cause and the remedy. */
   readonly message: string
 }

@@ -73,6 +73,7 @@ export const EVENT_REASONS = [
   'SecretNotAccepted',
   'UserMissing',
   'UsersOverlap',
+  'ClientCertificateExpiring',
   'NameConflict',
   'PVCConflict',
   'ClusterIdMismatch',

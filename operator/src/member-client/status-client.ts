@@ -168,6 +168,13 @@ const FIELDS: Readonly<Record<string, Check>> = {
       }),
     }),
   ),
+  tls: optional(
+    recordOf({
+      clientCertificates: optional(
+        listOf({ commonName: isText, notBefore: isText, notAfter: isText }),
+      ),
+    }),
+  ),
   dataDirectory: (value) => isRecord(value) && isText(value['state']),
   members: listOf({ id: isText, name: isText, role: oneOf('voter', 'learner') }),
   peers: listOf({

@@ -172,6 +172,7 @@ function reportOf(status: Status): MemberReport {
       knownFeatureLevel,
       application: status.application,
       isSlow: status.slow,
+      clientCertificates: status.tls?.clientCertificates,
     }),
     ...(membershipFile === undefined ? {} : { membershipFile: fileOf(membershipFile) }),
     ...(status.configFile === undefined ? {} : { configFile: configOf(status.configFile) }),

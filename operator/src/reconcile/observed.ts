@@ -79,6 +79,12 @@ export interface MemberReport {
       >
     >
   >
+  /** For each common name, the first to expire among the certificates that clients use. */
+  readonly clientCertificates?: readonly {
+    readonly commonName: string
+    readonly notBefore: string
+    readonly notAfter: string
+  }[]
   readonly storage?: StorageReport
   /** True if the member finds itself much slower than its peers. */
   readonly isSlow?: boolean

@@ -9,7 +9,8 @@ import { RAFT_CLUSTERS } from '../api/resource-types.ts'
 import { isKubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 
-const NEW_NOTICES = new Set(['MemberSlow', 'UserMissing', 'UsersOverlap'])
+const NOTICES_SINCE_080 = new Set(['ClientCertificateExpiring'])
+const NOTICES_SINCE_070 = new Set(['MemberSlow', 'UserMissing', 'UsersOverlap'])
 
 /**
  * The API server rejects a whole status if the CRD lacks one of its fields or enum values. The write
@@ -27,10 +28,11 @@ export async function writeStatus(
     metadata: { name, namespace, uid, ...defined({ resourceVersion }) },
   }
   const options = { fieldManager: STATUS_FIELD_MANAGER, force: true, signal }
-  const of060 = withoutNewFields(withoutRetry(withoutNewNotices(status)))
+  const of070 = withoutNotices(status, NOTICES_SINCE_080)
+  const of060 = withoutNewFields(withoutRetry(withoutNotices(of070, NOTICES_SINCE_070)))
   const older = withoutNewestFields(of060)
   const { failingPod: _failingPod, lowSpace: _lowSpace, ...oldest } = older
-  for (const attempt of new Set([status, of060, older])) {
+  for (const attempt of new Set([status, of070, of060, older])) {
     try {
       return await api.applyStatus(RAFT_CLUSTERS, { ...head, status: attempt }, options)
     } catch (error) {
@@ -46,14 +48,18 @@ function isUnknownToCrd(error: unknown): boolean {
   return hasUnknownValue || error.refusal === 'unknownField'
 }
 
-/** Leaves out what the CRD of 0.6.0 lacks. Returns the same object if there is nothing of that. */
-function withoutNewNotices(status: RaftClusterStatus): RaftClusterStatus {
+/** Returns the same object if it has no notice with one of these reasons. */
+function withoutNotices(
+  status: RaftClusterStatus,
+  reasons: ReadonlySet<string>,
+): RaftClusterStatus {
   const { notices = [], ...rest } = status
-  const known = notices.filter(({ reason }) => !NEW_NOTICES.has(reason))
+  const known = notices.filter(({ reason }) => !reasons.has(reason))
   if (known.length === notices.length) return status
   return known.length === 0 ? rest : { ...rest, notices: known }
 }
 
+/** Leaves out what the CRD of 0.6.0 lacks. */
 function withoutNewFields(status: RaftClusterStatus): RaftClusterStatus {
   const { users, usage, ...rest } = status
   return users === undefined && usage === undefined ? status : rest

@@ -124,6 +124,19 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
         }
       },
       {
+        "alert": "RaftbaseClientCertificateExpiring",
+        "expr": "max by (namespace, name, user) (raftbase_operator_cluster_expiring_user_info) == 1",
+        "for": "5m",
+        "labels": {
+          "severity": "warning"
+        },
+        "annotations": {
+          "summary": "User {{ $labels.user }} of RaftCluster {{ $labels.namespace }}/{{ $labels.name }} still uses a certificate that expires soon",
+          "description": "Its program cannot reconnect after the expiry. The notice ClientCertificateExpiring gives the date.",
+          "runbook_url": "docs/alerts.md#raftbaseclientcertificateexpiring"
+        }
+      },
+      {
         "alert": "RaftbaseBackupFailed",
         "expr": "max by (namespace, name, reason) (\n  raftbase_operator_cluster_backup_health_info{reason=~\"BackupFailed|VerifyFailed|InvalidSchedule\"}\n) > 0",
         "for": "1m",

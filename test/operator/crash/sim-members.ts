@@ -54,6 +54,8 @@ export class SimMembers implements MemberClient {
   readonly silent = new Set<string>()
   /** The names of the members whose logs make no progress. */
   readonly stuck = new Set<string>()
+  /** Every member with TLS reports that its clients use these. */
+  clientCertificates: { commonName: string; notBefore: string; notAfter: string }[] = []
   /** Every member reports this about its quota and volume. */
   space: Partial<
     Pick<
@@ -408,7 +410,8 @@ export class SimMembers implements MemberClient {
   }
 
   #statusOf({ podUid, name, volume, membership, config, parked, known, isDeaf }: Process): Status {
-    const tls = this.#certificates.tlsOf(podUid)
+    const ownTls = this.#certificates.tlsOf(podUid)
+    const tls = ownTls && { ...ownTls, clientCertificates: this.clientCertificates }
     const parsed = this.#parse(membership)
     const { raft } = this
     const leader = this.fence.isCurrent(volume) && !isDeaf ? raft?.leader : undefined

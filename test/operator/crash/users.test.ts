@@ -473,3 +473,42 @@ test('twenty users with passwords need no client certificates, and then nothing 
   await world.runSteps(140)
   expect([world.auth.loginCount, world.auth.loggedOut]).toEqual([loginCount, []])
 })
+
+test('the status names who still uses an old certificate, but not right after its renewal', async () => {
+  const world = await worldWith([SHOP])
+  const named = () =>
+    world.status.notices?.filter(({ reason }) => reason === 'ClientCertificateExpiring') ?? []
+  const { notBefore, notAfter } = world.status.certificates!.find(({ role }) => role === 'client')!
+  world.members.clientCertificates = ['shop', 'demo-client', 'raftbase-operator'].map(
+    (commonName) => ({ commonName, notBefore, notAfter }),
+  )
+  const namedAfter = async (durationMs: number) => {
+    world.skip(durationMs)
+    await world.runSteps(40)
+    return named().map(({ user }) => user)
+  }
+  expect(await namedAfter(59 * DAY_MS)).toEqual([])
+  // The operator has missed the time for the renewal, and makes up for it now.
+  expect(await namedAfter(17 * DAY_MS)).toEqual([])
+  expect(await namedAfter(600_000)).toEqual(['shop', 'demo-client'])
+  expect(named()[0]?.message).toContain(
+    `until ${notAfter}, and cannot reconnect after that: restart it, so that it reads the newer one in Secret prod/demo-user-shop`,
+  )
+  world.members.clientCertificates = []
+  expect(await namedAfter(0)).toEqual([])
+})
+
+test('a certificate that was renewed in time is not named before its last sixth', async () => {
+  const world = await worldWith([SHOP])
+  const { notBefore, notAfter } = world.status.certificates!.find(({ role }) => role === 'client')!
+  world.members.clientCertificates = [{ commonName: 'shop', notBefore, notAfter }]
+  for (const [days, isNamed] of [
+    [61, false],
+    [13, false],
+    [2, true],
+  ] as const) {
+    world.skip(days * DAY_MS)
+    await world.runSteps(40)
+    expect(noticesOf(world)?.includes('ClientCertificateExpiring')).toBe(isNamed)
+  }
+})

@@ -67,7 +67,6 @@ export const AUTH_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
     { tls: SERVER_ONLY, auth: { users: [{ ...SHOP, name: 'a', password: {} }, SHOP] } },
     /give every user a password/,
   ],
-  ['a user that may do nothing', declaring({ name: 'a', admin: false }), /may do nothing/],
   ['a user that is declared twice', declaring(SHOP, SHOP), /Duplicate value/],
   ['the user root', declaring({ ...SHOP, name: 'root' }), /belong to the operator/],
   [
@@ -76,7 +75,7 @@ export const AUTH_REFUSED: readonly (readonly [string, Json, RegExp])[] = [
     /belong to the operator/,
   ],
   ['a user with a dot', declaring({ ...SHOP, name: 'shop.web' }), /only lower-case letters/],
-  ['a user without permissions', declaring({ name: 'shop' }), /permissions: Required/],
+  ['a user without permissions', declaring({ name: 'shop' }), /set permissions, compact or admin/],
   ['a permission for nothing', permitting({ allKeys: false }), /covers nothing/],
   ['an empty prefix', permitting({ keys: [''] }), /at least 1 chars/],
   ['a wildcard', permitting({ keys: ['shop/*'] }), /remove the \*/],

@@ -8,6 +8,7 @@ import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Account } from '../budget/account.ts'
 import { SlicedWriter } from '../budget/sliced-writer.ts'
 import { FloodGuard } from '../http2/flood-guard.ts'
+import { noteReload, RELOADED_HEADER } from '../tls/client-certificates.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import type {
   Accept,
@@ -237,6 +238,8 @@ export class NodeConnection {
       this.#options.servePlain(stream, headers)
       return
     }
+    const reloaded = headers[RELOADED_HEADER]
+    if (typeof reloaded === 'string') noteReload(this.#socket, reloaded)
     const served = stream as ServedStream
     try {
       served.call = new Http2Call(served, headers, this.#options)

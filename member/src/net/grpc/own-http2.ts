@@ -4,6 +4,7 @@
 import type { Duplex } from 'node:stream'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import type { Account } from '../budget/account.ts'
+import { noteReload, RELOADED_HEADER } from '../tls/client-certificates.ts'
 import { verifiedCommonName } from '../tls/common-name.ts'
 import { ServerConnection } from '../http2/connection.ts'
 import {
@@ -176,6 +177,8 @@ export class OwnConnection {
     if (fieldOf(fields, 'content-type')?.startsWith(GRPC_TYPE) !== true) {
       return this.#beginPlain(stream, fields)
     }
+    const reloaded = fieldOf(fields, RELOADED_HEADER)
+    if (reloaded !== undefined) noteReload(this.#socket, reloaded)
     const call = new OwnCall(this, stream, fields)
     call.serve(this.#accept)
     return call

@@ -11,6 +11,7 @@ import { goAway, firstRequestFinder, forbidden, SERVER_PREFACE } from './http2-r
 import { plainHttpResponse, whyNoHandshake } from '../../../../lib/tls/handshake-failure.ts'
 import { type CertificateRefusal, validateClient } from '../../../../lib/tls/validation.ts'
 import { readPresented, type PresentedCertificates } from '../../../../lib/tls/presented.ts'
+import type { ClientCertificates } from './client-certificates.ts'
 import { noteCommonName } from './common-name.ts'
 import { serverOptions, type TlsVersions } from './context.ts'
 import type { TlsHolder } from './holder.ts'
@@ -25,6 +26,8 @@ export interface SecureServerOptions {
   readonly requiresCertificate: boolean
   /** True if the certificate's common name must not be used as the caller's name. */
   readonly ignoresCommonNames?: boolean | undefined
+  /** Receives each accepted certificate that has a common name. */
+  readonly clientCertificates?: ClientCertificates
   /** Runs further checks on a certificate that OpenSSL has verified. */
   readonly validate: (
     socket: TLSSocket,
@@ -148,7 +151,11 @@ export class SecureServer {
         return
       }
       if (options.ignoresCommonNames !== true) noteCommonName(socket, certificate.subject?.CN)
-      noteNames(socket, presented!.leaf)
+      const { leaf } = presented!
+      noteNames(socket, leaf)
+      const name = [certificate.subject?.CN ?? []].flat().at(-1)
+      const [notBeforeMs, notAfterMs] = [leaf.validFromDate.getTime(), leaf.validToDate.getTime()]
+      if (name) options.clientCertificates?.add(socket, name, { notBeforeMs, notAfterMs })
     }
     onSecure(socket)
   }

@@ -12,6 +12,7 @@ import type { MemberConfig } from '../../config/config.ts'
 import { HANDSHAKE_TIMEOUT_MS } from '../../net/listener/listener.ts'
 import type { TlsReport } from '../../store/node/types.ts'
 import { plainClientUrls, type TlsUse } from '../../config/tls-config.ts'
+import { ClientCertificates } from '../../net/tls/client-certificates.ts'
 import { CertificateGate } from '../../net/tls/gate.ts'
 import { TlsHolder } from '../../net/tls/holder.ts'
 import { SecureServer } from '../../net/tls/secure-server.ts'
@@ -69,6 +70,8 @@ export async function openSecurity(options: {
     peer: peer === undefined ? undefined : await openUse('peer', peer, options),
   }
   registerExpiry(registry, () => holdersOf(opened))
+  const clientCertificates = new ClientCertificates(systemClock)
+  registerClientExpiry(registry, clientCertificates)
   if (peer?.inMemory === undefined) warnOfNames(config, opened, log)
   const renewals = (['client', 'peer'] as const)
     .filter((use) => config.tls[use]?.isSelfSigned)
@@ -79,10 +82,11 @@ export async function openSecurity(options: {
     )
   return {
     peer: opened.peer === undefined ? undefined : securePeers(config, opened.peer, log),
-    secureFront: frontSecurer(config, opened.client, log),
+    secureFront: frontSecurer(config, opened.client, { log, clientCertificates }),
     status: () => ({
       ...(opened.client === undefined ? {} : { client: opened.client.holder.status }),
       ...(opened.peer === undefined ? {} : { peer: opened.peer.holder.status }),
+      ...(client?.requiresCertificate ? { clientCertificates: clientCertificates.earliest() } : {}),
     }),
     stop() {
       for (const renewal of renewals) renewal.cancel()
@@ -108,6 +112,21 @@ export function registerExpiry(
         if (server === undefined) return []
         return [{ labels: [name], value: server.leaf.validToDate.getTime() / 1000 }]
       }),
+  )
+}
+
+function registerClientExpiry(registry: Registry, certificates: ClientCertificates): void {
+  registry.gaugeFrom(
+    {
+      name: 'raftbase_tls_presented_certificate_expiry_seconds',
+      help: 'Earliest expiry time among the certificates that clients with this common name use, in seconds since the Unix epoch.',
+      labelNames: ['common_name'],
+    },
+    () =>
+      certificates.earliest().map(({ commonName, notAfter }) => ({
+        labels: [commonName],
+        value: Date.parse(notAfter) / 1000,
+      })),
   )
 }
 
@@ -202,7 +221,10 @@ function securePeers(config: MemberConfig, { use, holder }: Opened, log: Logger)
 function frontSecurer(
   config: MemberConfig,
   opened: Opened | undefined,
-  log: Logger,
+  {
+    log,
+    clientCertificates,
+  }: { readonly log: Logger; readonly clientCertificates: ClientCertificates },
 ): MemberSecurity['secureFront'] {
   if (opened === undefined) return () => undefined
   const { use, holder } = opened
@@ -219,6 +241,7 @@ function frontSecurer(
       versions,
       requiresCertificate: use.requiresCertificate,
       ignoresCommonNames: use.ignoresCommonNames,
+      clientCertificates,
       validate: (socket, presented) => gate.validate(socket, presented),
       refusalText,
       onRefused: (refusal, { remoteAddress, certificate }) => {

@@ -1,5 +1,6 @@
 // The requests, results and status records that cross the member's façade (facade.ts).
 
+import type { ClientCertificate } from '../../net/tls/client-certificates.ts'
 import type { TlsStatus } from '../../net/tls/holder.ts'
 import type { Principal } from '../auth/auth-store.ts'
 import type { KeyValue as StoredKeyValue } from '../mvcc/store.ts'
@@ -61,6 +62,7 @@ export interface LogEnd {
 export interface TlsReport {
   readonly client?: TlsStatus
   readonly peer?: TlsStatus
+  readonly clientCertificates?: readonly ClientCertificate[]
 }
 
 /** The membership file as the member last read it; see lib/contracts/membership-file.ts. */

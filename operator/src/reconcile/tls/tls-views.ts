@@ -209,7 +209,10 @@ export function isExpiring(certificate: CertificateFacts, now: string): boolean 
   return lifetimeUsed(certificate, now) > 1 - EXPIRING_SHARE
 }
 
-function lifetimeUsed({ notBefore, notAfter }: CertificateFacts, now: string): number {
+export function lifetimeUsed(
+  { notBefore, notAfter }: Pick<CertificateFacts, 'notBefore' | 'notAfter'>,
+  now: string,
+): number {
   const [from, to, at] = [notBefore, notAfter, now].map(Date.parse) as [number, number, number]
   return (at - from) / (to - from)
 }

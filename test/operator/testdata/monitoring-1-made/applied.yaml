@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: 2db9b97a489f0ab1
+    raftbase.io/applied: 2d9c78c42885d3b9
 spec:
   groups:
     - name: raftbase.clusters
@@ -188,6 +188,19 @@ spec:
             description: Clients that have not read the renewed ca.crt will fail. The
               condition TLSReady gives the date.
             runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbaseoldcaexpiring
+        - alert: RaftbaseClientCertificateExpiring
+          expr: max by (namespace, name, user)
+            (raftbase_operator_cluster_expiring_user_info{namespace="prod",name="demo"})
+            == 1
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: User {{ $labels.user }} of RaftCluster {{ $labels.namespace }}/{{
+              $labels.name }} still uses a certificate that expires soon
+            description: Its program cannot reconnect after the expiry. The notice
+              ClientCertificateExpiring gives the date.
+            runbook_url: https://git.example.org/raftbase/docs/alerts.md#raftbaseclientcertificateexpiring
         - alert: RaftbaseBackupFailed
           expr: >-
             max by (namespace, name, reason) (

@@ -138,10 +138,11 @@ function diskOf({ sizeBytes, freeBytes }: DiskCapacity) {
   return { diskBytes: sizeBytes, diskFreeBytes: freeBytes }
 }
 
-function tlsOf({ client, peer }: TlsReport): NonNullable<Status['tls']> {
+function tlsOf({ client, peer, clientCertificates }: TlsReport): NonNullable<Status['tls']> {
   return {
     ...(client === undefined ? {} : { client: tlsUseOf(client) }),
     ...(peer === undefined ? {} : { peer: tlsUseOf(peer) }),
+    ...defined({ clientCertificates: clientCertificates && [...clientCertificates] }),
   }
 }
 
