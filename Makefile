@@ -266,6 +266,7 @@ client-programs: $(INSTALLED)
 	@python3 -m venv $(CLIENTS)/python
 	@$(CLIENTS)/python/bin/pip install --quiet --disable-pip-version-check -r test/system/clients/python/requirements.txt
 	@go -C test/system/clients/go build -o $(CURDIR)/$(CLIENTS)/go-client .
+	@go -C test/system/clients/go build -o $(CURDIR)/$(CLIENTS)/go-steady ./steady
 	@mvn -q -B -f test/system/clients/java/pom.xml dependency:copy-dependencies -DoutputDirectory=$(CURDIR)/$(CLIENTS)/java
 
 .PHONY: s3-server

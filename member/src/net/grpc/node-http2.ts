@@ -146,6 +146,15 @@ export class NodeConnection {
     this.#socket.destroy()
   }
 
+  get mayGetCalls(): boolean {
+    return !this.#session.closed && !this.#session.destroyed
+  }
+
+  /** Node.js ignores new streams after any GOAWAY, so this can only be `close`. */
+  announceClose(): void {
+    this.close()
+  }
+
   /** Accepts no more calls, and closes the connection once the open ones have ended. */
   close(): void {
     this.#session.close()

@@ -123,6 +123,15 @@ export class OwnConnection {
     this.#socket.destroy()
   }
 
+  get mayGetCalls(): boolean {
+    return this.#connection.mayGetRequests
+  }
+
+  /** Like `close`, but the calls that the client has already sent are served. */
+  announceClose(): void {
+    this.#connection.announceClose()
+  }
+
   /** Accepts no more calls, and closes the connection once the open ones have ended. */
   close(): void {
     this.#connection.close()

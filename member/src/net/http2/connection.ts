@@ -55,6 +55,7 @@ export interface Http2Options {
 }
 
 const PRIORITY_BYTES = 5
+const STREAM_ID_MAX = 2 ** 31 - 1
 const NO_BYTES = new Uint8Array(0)
 const NOT_READ = 'the client does not read its responses'
 
@@ -72,6 +73,8 @@ export class ServerConnection {
   #lastStream = 0
   /** The last stream ID in the server's GOAWAY, once that has been sent. */
   #lastServed: number | undefined
+  /** The number of checks since `announceClose`, which leaves it undefined until then. */
+  #announcedChecks: number | undefined
   /** The header block that is still incomplete. */
   #headers: HeaderBlock | undefined
   #headerChecks = 0
@@ -134,9 +137,26 @@ export class ServerConnection {
     for (const { user } of this.#streams.values()) yield user
   }
 
+  /** True until the client has certainly sent its last request. */
+  get mayGetRequests(): boolean {
+    return this.#lastServed === undefined && !this.#isOver
+  }
+
+  /**
+   * Tells the client to open no more streams, and closes once a ping shows that it knows (RFC 9113
+   * §6.8). `close` alone refuses the requests that are on their way, and gRPC's Go client does not
+   * send a large one again.
+   */
+  announceClose(): void {
+    if (!this.mayGetRequests || this.#announcedChecks !== undefined) return
+    this.#announcedChecks = 0
+    this.#writer.goAway(STREAM_ID_MAX, NO_ERROR, '')
+    this.ping()
+  }
+
   /** Accepts no new streams, and closes the connection after the last open one. */
   close(): void {
-    if (this.#lastServed !== undefined) return
+    if (!this.mayGetRequests) return
     this.#lastServed = this.#lastStream
     this.#writer.goAway(this.#lastServed, NO_ERROR, '')
     this.#maybeEnd()
@@ -144,12 +164,14 @@ export class ServerConnection {
 
   /**
    * Call this periodically. It restarts the flood counts. A client has until the second check to
-   * complete a header block, or to read the last frames of a closing connection.
+   * complete a header block, to acknowledge `announceClose`, or to read the last frames of a
+   * closing connection.
    */
   check(): void {
     this.#guard.check()
     this.#writer.shrink()
     if (this.#isOver && ++this.#lateChecks > 1) this.#socket.destroy()
+    if (this.#announcedChecks !== undefined && ++this.#announcedChecks === 2) this.close()
     const isInHeaders = this.#headers !== undefined || this.#frames.isInHeaders
     if (isInHeaders && ++this.#headerChecks > 1)
       this.fail(ENHANCE_YOUR_CALM, 'unterminated header block')
@@ -392,6 +414,7 @@ export class ServerConnection {
     if (payload.length !== 8) throw new Failure(FRAME_SIZE_ERROR, 'PING frame must have 8 bytes')
     if ((flags & ACK) !== 0) {
       this.#guard.countReply()
+      if (this.#announcedChecks !== undefined) this.close()
       return
     }
     if (this.#options.onPing()) throw new Failure(ENHANCE_YOUR_CALM, 'too_many_pings')

@@ -9,7 +9,10 @@ const MAGIC = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 const HTTP2_PREFIX = 'PRI '
 const FRAME_HEAD_BYTES = 9
 const FRAME_PAYLOAD_BYTES_MAX = 16_384
+const HEADERS = 1
 const SETTINGS = 4
+/** A client that waits for the server sends about 100 bytes. No more than this is buffered. */
+const WAITING_BYTES_MAX = 1024
 /** This byte is the content type of a TLS handshake record. */
 const TLS_PREFIX = '\x16'
 
@@ -31,6 +34,38 @@ export function detectProtocol(socket: Socket, onKnown: (protocol: Protocol) => 
       onKnown(protocol)
     }
   })
+}
+
+/**
+ * Calls `proceed` once an HTTP/2 connection has begun a request, or when `signal` aborts. It
+ * consumes nothing, and destroys a connection that ends first.
+ */
+export function awaitRequest(socket: Socket, signal: AbortSignal, proceed: () => void): void {
+  let received = Buffer.alloc(0)
+  const destroy = (): void => void socket.destroy()
+  const finish = (): void => {
+    signal.removeEventListener('abort', finish)
+    if (socket.destroyed) return
+    socket.off('end', destroy).off('error', destroy).off('readable', read).unshift(received)
+    proceed()
+  }
+  const read = (): void => {
+    const chunk = socket.read() as Buffer | null
+    if (chunk !== null) received = Buffer.concat([received, chunk])
+    if (received.length > WAITING_BYTES_MAX || hasRequest(received)) finish()
+  }
+  signal.addEventListener('abort', finish)
+  socket.on('end', destroy).on('error', destroy).on('readable', read)
+  read()
+}
+
+function hasRequest(bytes: Buffer): boolean {
+  let offset = MAGIC.length
+  while (offset + FRAME_HEAD_BYTES <= bytes.length) {
+    if (bytes[offset + 3] === HEADERS) return true
+    offset += FRAME_HEAD_BYTES + bytes.readUIntBE(offset, 3)
+  }
+  return false
 }
 
 function protocolOf(bytes: Buffer): Protocol | 'incomplete' | 'invalid' {

@@ -31,11 +31,17 @@ export class HttpDrain {
   readonly #timers: Timers
   readonly #onTick: () => void
   readonly #connections = new Map<Socket, Connection>()
+  readonly #covers: (server: Server) => boolean
   #timer: TimerHandle | undefined
   #isFinal = false
 
-  /** `onTick` is called every second of a drain. */
-  constructor(timers: Timers, onTick: () => void = () => undefined) {
+  /** `onTick` is called every second of a drain. `covers` selects the servers to drain. */
+  constructor(
+    timers: Timers,
+    onTick: () => void = () => undefined,
+    covers: (server: Server) => boolean = () => true,
+  ) {
+    this.#covers = covers
     this.#timers = timers
     this.#onTick = onTick
     subscribe(REQUEST_START, this.#onRequest)
@@ -45,6 +51,12 @@ export class HttpDrain {
   get openRequests(): number | undefined {
     if (this.#timer === undefined) return undefined
     return [...this.#connections.values()].filter(({ response }) => response !== undefined).length
+  }
+
+  /** True if one of these servers has an unfinished response. */
+  isResponding(servers: ReadonlySet<Server>): boolean {
+    const connections = [...this.#connections.values()]
+    return connections.some(({ server, response }) => response !== undefined && servers.has(server))
   }
 
   /** Starts or ends the drain. The servers keep accepting connections and requests either way. */
@@ -100,6 +112,7 @@ export class HttpDrain {
 
   readonly #onRequest = (message: unknown): void => {
     const { server, socket, response } = message as RequestStart
+    if (!this.#covers(server)) return
     const connection = this.#connections.get(socket) ?? this.#track(server, socket)
     connection.response = response
     response.on('close', () => {

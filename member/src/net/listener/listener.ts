@@ -63,6 +63,8 @@ export class Listener {
   readonly #pending = new Map<Socket, TimerHandle>()
   /** Sockets that an HTTP server has taken. */
   readonly #served = new Set<Socket>()
+  /** Each resolves when a server that no longer accepts has lost its last connection. */
+  readonly #closing: Promise<unknown>[] = []
   #openCount = 0
   #http: HttpServer
   #loading: Promise<void> | undefined
@@ -103,13 +105,23 @@ export class Listener {
     return typeof address === 'string' ? undefined : address
   }
 
+  /** True while an accepted connection has not reached its HTTP server. */
+  get hasPending(): boolean {
+    return this.#pending.size > 0
+  }
+
+  /** Refuses new connections. Those that were accepted go on. */
+  stopAccepting(): void {
+    this.#closing.push(...this.#servers.splice(0).map((server) => once(server.close(), 'close')))
+  }
+
   /** Stops accepting, closes pending and idle connections, and waits for the others to end. */
   async close(): Promise<void> {
-    const closed = this.#servers.splice(0).map((server) => once(server.close(), 'close'))
+    this.stopAccepting()
     for (const socket of this.#pending.keys()) socket.destroy()
     this.#options.tls?.close()
     this.#http.close()
-    await Promise.all(closed)
+    await Promise.all(this.#closing)
   }
 
   /** Like `close`, but it destroys every connection instead of waiting for it. */

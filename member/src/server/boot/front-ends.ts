@@ -11,6 +11,7 @@ import { registerBudgetMetrics } from '../../net/budget/metrics.ts'
 import { processVariables } from '../metrics/process-variables.ts'
 import { areTwins, type ListenAddress, withoutPlainTwins } from '../../config/address.ts'
 import type { MemberConfig } from '../../config/config.ts'
+import { ClientFlow } from '../client-url/client-flow.ts'
 import { createClientServer } from '../client-url/client-listener.ts'
 import { createMetricsServer } from '../client-url/metrics-listener.ts'
 import { Pages } from '../client-url/pages.ts'
@@ -18,7 +19,6 @@ import type { ProbeMetrics } from '../client-url/probe-metrics.ts'
 import type { ClusterView } from '../console/cluster-view.ts'
 import { GrpcServer, registerCallMetrics } from '../etcd-api/server.ts'
 import type { ConnectionLimit } from '../../net/listener/connection-limit.ts'
-import { HttpDrain } from '../../net/listener/http-drain.ts'
 import type { Listener } from '../../net/listener/listener.ts'
 import { http2Bytes } from './connection-plan.ts'
 import type { InstanceProbes } from '../discovery/probes.ts'
@@ -74,17 +74,31 @@ export function createBudget({
 export async function openClients(
   options: ClientOptions,
   lifecycle: Lifecycle,
-): Promise<{ grpc: GrpcServer; clientPorts: ReadonlyMap<ListenAddress, number> }> {
+): Promise<{
+  grpc: GrpcServer
+  flow: ClientFlow
+  clientPorts: ReadonlyMap<ListenAddress, number>
+}> {
+  const { host, config } = options
   const grpc = createGrpc(options)
-  endCallsWhenParked(options.host, grpc)
+  const isManaged = config.membershipFile !== undefined
+  const times = { clock: systemClock, timers: systemTimers, electionMs: config.electionMs }
+  const flow = await lifecycle.start({
+    name: 'client flow',
+    open: async () => new ClientFlow({ host, grpc, isManaged, ...times }),
+    close: async (opened) => opened.close(),
+  })
+  endCallsWhenParked(host, grpc)
   const clientPorts = new Map<ListenAddress, number>()
-  const { listenClient, listenClientHttp } = options.config
+  const listeners: Listener[] = []
+  const { listenClient, listenClientHttp } = config
   for (const address of [listenClient, listenClientHttp].flatMap(withoutPlainTwins)) {
     const listener = await lifecycle.start({
       name: 'client listener',
-      open: () => openClient({ ...options, address, grpc }),
+      open: () => openClient({ ...options, address, grpc, flow }),
       close: (opened) => opened.destroy(),
     })
+    listeners.push(listener)
     if (address.path === undefined) clientPorts.set(address, listener.address()!.port)
   }
   // This is started last so that it stops before the listeners, which cut every connection when
@@ -92,30 +106,9 @@ export async function openClients(
   await lifecycle.start({
     name: 'grpc',
     open: async () => grpc.start(),
-    close: () => grpc.stop(GRPC_GRACE_MS),
+    close: () => flow.stop(listeners),
   })
-  if (options.config.membershipFile !== undefined) await followDrain(options.host, grpc, lifecycle)
-  return { grpc, clientPorts }
-}
-
-/** A draining member still serves every request, but keeps no client's connection. */
-async function followDrain(
-  host: MemberHost,
-  grpc: GrpcServer,
-  lifecycle: Lifecycle,
-): Promise<void> {
-  await lifecycle.start({
-    name: 'drain',
-    open: async () => {
-      const drain = new HttpDrain(systemTimers, () => grpc.sendClientsAway())
-      return { drain, unsubscribe: host.onChange(() => drain.set(host)) }
-    },
-    close: async ({ drain, unsubscribe }) => {
-      unsubscribe()
-      await drain.awaitLastRequests()
-      drain.close()
-    },
-  })
+  return { grpc, flow, clientPorts }
 }
 
 /** A parked member comes back with a new store, and a watch of the old one would stay silent. */
@@ -240,9 +233,6 @@ const HEALTH_ELECTIONS = 5
 /** Slow clients are logged at most this often. */
 const DISCONNECTION_LOG_MS = 1000
 
-/** The grace period for calls that are in progress when the member stops. */
-const GRPC_GRACE_MS = 1000
-
 function createSlowRequests({ config, log }: ClientOptions): SlowRequests {
   return new SlowRequests({ thresholdMs: config.grpc.slowRequestMs, clock: systemClock, log })
 }
@@ -272,6 +262,7 @@ function createGrpc(options: ClientOptions): GrpcServer {
 function openClient(
   options: ClientOptions & {
     readonly grpc: GrpcServer
+    readonly flow: ClientFlow
     readonly address: ListenAddress
   },
 ): Promise<Listener> {
@@ -298,7 +289,7 @@ function openClient(
     areTwins(one, address),
   )
   const bounds = { connections: options.connections, http2Bytes: http2Bytes(config) }
-  return listening({ ...service, ...bounds, tls, allowsPlain }, address, {
+  return listening({ ...options.flow.direct(service), ...bounds, tls, allowsPlain }, address, {
     field: isHttp ? 'listen-client-http-urls' : 'client-url',
     log,
   })

@@ -1,7 +1,8 @@
 // The composition root: it builds every module of a member from its configuration, and owns the
 // order in which they start and stop. The front ends start first, so that a member reports its
 // status while it reads its disk or waits for an operator. At shutdown, leadership is transferred
-// first. Then the front ends stop, then the member itself, and the probes last.
+// first. Then the front ends stop, then the member itself, and the probes last. Meanwhile,
+// ../client-url/client-flow.ts steers etcd's clients to the other members.
 
 import { type Clock, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
@@ -214,7 +215,7 @@ async function openAll(options: OpenOptions): Promise<FrontEnds> {
     open: () => openRest(opening, { isLazy: options.assignment !== undefined }),
     close: async (app) => app?.close(),
   })
-  const { grpc, clientPorts } = await openClients(opening, lifecycle)
+  const { grpc, flow, clientPorts } = await openClients(opening, lifecycle)
   await lifecycle.start({
     name: 'peers',
     open: async () => {
@@ -228,7 +229,7 @@ async function openAll(options: OpenOptions): Promise<FrontEnds> {
       await host.member?.transferBeforeStop(SHUTDOWN_TRANSFER_TIMEOUT_MS)
     },
   })
-  const setDraining = (isDraining: boolean): void => grpc.setDraining(isDraining)
+  const setDraining = (isDraining: boolean): void => flow.setLeaving(isDraining)
   return { node: host, accept: (call) => grpc.accept(call), clientPorts, setDraining }
 }
 

@@ -150,7 +150,7 @@ export class GrpcServer {
     this.#isStopping = true
     for (const timer of this.#timers) timer.cancel()
     this.endLongLivedCalls()
-    this.sendClientsAway()
+    for (const connection of this.#connections.keys()) connection.close()
     if (this.#connections.size === 0) return
     await new Promise<void>((resolve) => {
       const timer = this.#options.timers.after(graceMs, resolve)
@@ -169,7 +169,12 @@ export class GrpcServer {
 
   /** Sends GOAWAY, so that clients finish their calls here and make new ones on a new connection. */
   sendClientsAway(): void {
-    for (const connection of this.#connections.keys()) connection.close()
+    for (const connection of this.#connections.keys()) connection.announceClose()
+  }
+
+  /** True if a call may still arrive on an open connection. */
+  get mayGetCalls(): boolean {
+    return [...this.#connections.keys()].some((connection) => connection.mayGetCalls)
   }
 
   /** Ends watches and other streams with a status after which their clients open them again. */
@@ -202,9 +207,16 @@ export class GrpcServer {
     return interceptAuth(call, {
       member,
       budget: this.budget,
-      serve: () => (this.#isStopping ? refused(call, STOPPED) : method(call, this.#services)),
+      serve: () => this.#serveAccepted(call, method),
       onFailure: (err) => this.#options.log.error({ err, method: call.path }, 'call failed'),
     })
+  }
+
+  /** A call that waited for its authorization may finish during a stop, unless it is long-lived. */
+  #serveAccepted(call: Call, method: Method): CallHandler {
+    const handler = method(call, this.#services)
+    if (this.#isStopping) this.#options.timers.endOfTurn(() => this.endLongLivedCalls())
+    return handler
   }
 
   #pingSilent(tickMs: number): void {

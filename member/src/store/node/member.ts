@@ -228,6 +228,11 @@ export class Member implements MemberView, ServingMember {
     return this.#driver.refusal
   }
 
+  /** The highest index that any leader has reported as committed. */
+  get clusterCommit(): number {
+    return this.#driver.clusterCommit
+  }
+
   clusterTimeMs(): number {
     return this.#driver.clusterClock.nowMs()
   }

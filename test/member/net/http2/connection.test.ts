@@ -10,6 +10,7 @@ import { ServerConnection } from '../../../../member/src/net/http2/connection.ts
 import type { Http2Limits } from '../../../../member/src/net/http2/failure.ts'
 import { type Field, encodeLiterals } from '../../../../member/src/net/http2/hpack.ts'
 import type { Http2Stream, StreamUser } from '../../../../member/src/net/http2/stream.ts'
+import * as frames from '../../../support/http2-frames.ts'
 import { oddHttp2 } from '../../../support/odd-http2.ts'
 
 const LIMITS: Http2Limits = {
@@ -285,4 +286,25 @@ describe('a client that', () => {
     }
     expect((await echo(client, Buffer.from('still here'))).toString()).toBe('still here')
   })
+})
+
+test('an announced close serves the request that was on its way, and ends after the ping returns', async () => {
+  const { ACK, END_HEADERS, END_STREAM, GOAWAY, PING } = frames
+  const client = new frames.FrameClient()
+  const connection = new ServerConnection(client.server, {
+    limits: LIMITS,
+    accept: (stream) => new Echo(stream),
+    onPing: () => false,
+    onClose: () => undefined,
+  })
+  await client.exchange(PREFACE)
+  const lastStreams = (received: readonly frames.Frame[]): number[] =>
+    received.filter(({ type }) => type === GOAWAY).map(({ payload }) => payload.readUInt32BE(0))
+  connection.announceClose()
+  const first = await client.exchange(frame(frames.HEADERS, END_HEADERS | END_STREAM, 1, REQUEST))
+  expect(lastStreams(first)).toEqual([2 ** 31 - 1])
+  expect(first.at(-1)).toMatchObject({ type: frames.HEADERS, stream: 1 })
+  const ping = first.find(({ type }) => type === PING)!
+  expect(lastStreams(await client.exchange(frame(PING, ACK, 0, ping.payload)))).toEqual([1])
+  expect(client.server.writableEnded).toBe(true)
 })

@@ -176,6 +176,10 @@ export class Driver implements TransportHandler {
     return this.#lag.refusal
   }
 
+  get clusterCommit(): number {
+    return this.#lag.clusterCommit
+  }
+
   get leaseRefusal(): RaftbaseError | undefined {
     return this.#lag.leaseRefusal
   }

@@ -65,6 +65,10 @@ export class LagWatch {
     this.#options = options
   }
 
+  get clusterCommit(): Index {
+    return this.#clusterCommit
+  }
+
   /** True while `check` has a standstill to time or a refusal to end. */
   get isBehind(): boolean {
     const { appliedIndex } = this.#options.applier.stateMachine

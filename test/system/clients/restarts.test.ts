@@ -1,0 +1,116 @@
+// A member that starts, joins, leaves or stops fails no call that the others could serve.
+
+import { once } from 'node:events'
+import { type ClientHttp2Session, connect } from 'node:http2'
+import { expect, onTestFinished, test } from 'vitest'
+import { clusterIdOf, describeInitialCluster, memberIdOf } from '../../../lib/contracts/identity.ts'
+import { eventually } from '../../support/eventually.ts'
+import { OperatedCluster, TOKEN } from '../../support/operated-cluster.ts'
+import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
+import { clientUrl, grpcCall, SteadyClients } from './support/steady-clients.ts'
+
+type Members = readonly [MemberProcess, MemberProcess, MemberProcess, MemberProcess]
+
+function peerUrls({ peerPort }: MemberProcess): string[] {
+  return [`http://127.0.0.1:${peerPort}`]
+}
+
+function sessionTo(member: MemberProcess): ClientHttp2Session {
+  const session = connect(clientUrl(member))
+  // The member may be killed first.
+  session.on('error', () => undefined)
+  onTestFinished(() => session.destroy())
+  return session
+}
+
+test('a rolling restart fails no write', async () => {
+  const cluster = await ProcessCluster.create(3)
+  onTestFinished(() => cluster.destroy())
+  cluster.startAll()
+  const leader = await cluster.agreedLeader()
+  const order = [leader, ...cluster.members.filter((member) => member !== leader)]
+  const clients = new SteadyClients(order)
+  for (const member of order) await clients.servedBy(member)
+  for (const [position, member] of order.entries()) {
+    const next = order[(position + 1) % order.length]!
+    clients.routedTo = next
+    expect(await cluster.kill(member, 'SIGTERM')).toBe(0)
+    await clients.servedBy(next)
+    cluster.start(member)
+    await clients.servedBy(member)
+  }
+  expect(await clients.finish()).toEqual([])
+})
+
+test('a member that waits without data, joins as a learner, drains and is removed fails no write', async () => {
+  const operated = await OperatedCluster.create(4)
+  onTestFinished(() => operated.cluster.destroy())
+  const [n1, n2, n3, n4] = operated.cluster.members as Members
+  const initialCluster = describeInitialCluster(
+    [n1, n2, n3].map((member) => ({ name: member.name, peerUrls: peerUrls(member) })),
+  )
+  const publish = (state: 'Learner' | 'Voter' | undefined, changed: object = {}) => {
+    const common = { initialCluster, clusterId: clusterIdOf(TOKEN, initialCluster) }
+    const whole = operated.document({ ...common, phase: 'Running', ...changed }, { n4: { state } })
+    const { members } = whole as { members: readonly { state?: string }[] }
+    return operated.publish({ ...whole, members: members.filter((one) => one.state !== undefined) })
+  }
+  const change = (method: string, path: string, body?: object) =>
+    eventually(`${method} ${path}`, async () => {
+      const { api } = await operated.cluster.agreedLeader({ among: [n1, n2, n3] })
+      const headers = { 'content-type': 'application/json' }
+      const content = body === undefined ? {} : { headers, body: JSON.stringify(body) }
+      return (await fetch(`${api}/cluster/members${path}`, { method, ...content })).ok || undefined
+    })
+  await publish(undefined, { phase: 'Bootstrapping' })
+  operated.start(n1, n2, n3)
+  for (const member of [n1, n2, n3]) await operated.until(member, 'ready', ({ ready }) => ready)
+  await publish(undefined)
+  const clients = new SteadyClients([n1, n2, n3, n4])
+  operated.start(n4)
+  await operated.until(n4, 'parked', ({ state }) => state === 'parked')
+
+  // Probes are answered, and so is a client that does not wait for the handshake.
+  for (const path of ['/livez', '/readyz', '/health', '/metrics']) {
+    const { status, headers } = await fetch(`${clientUrl(n4)}${path}`)
+    expect([status, headers.get('connection')]).toEqual([path === '/metrics' ? 200 : 503, 'close'])
+  }
+  expect(await grpcCall(sessionTo(n4), '/etcdserverpb.KV/Put')).toBe('etcdserver: no leader')
+
+  const id = memberIdOf(TOKEN, 'n4', 1)
+  await change('POST', '', { name: 'n4', incarnation: 1, peerUrls: peerUrls(n4) })
+  await publish('Learner')
+  await operated.until(n4, 'a learner', ({ notReadyReason }) => notReadyReason === 'learner')
+  await clients.servedBy(n1)
+  await change('POST', `/${id}/promote`, {})
+  await publish('Voter')
+  await clients.servedBy(n4)
+
+  await publish('Voter', { draining: ['n4'] })
+  await operated.until(n4, 'draining', ({ membershipFile }) => membershipFile?.draining === true)
+  // The operator waits five seconds.
+  await new Promise((resolve) => setTimeout(resolve, 5000))
+  await change('DELETE', `/${id}`)
+  await operated.parked(n4, 'Tombstoned')
+  await clients.servedBy(n1)
+  expect(await clients.finish()).toEqual([])
+})
+
+test('a member that starts without a quorum soon serves its status, members and local reads', async () => {
+  const cluster = await ProcessCluster.create(3, ['-election-timeout=500'])
+  onTestFinished(() => cluster.destroy())
+  cluster.startAll()
+  const member = await cluster.agreedLeader()
+  await cluster.stopProcesses()
+  cluster.start(member)
+  await eventually('its ports', async () => {
+    return (await fetch(`${clientUrl(member)}/livez`).catch(() => undefined))?.ok || undefined
+  })
+  const session = sessionTo(member)
+  await once(session, 'remoteSettings')
+  const empty = Buffer.alloc(5)
+  const serializable = Buffer.from([0, 0, 0, 0, 5, 10, 1, 97, 56, 1])
+  expect(await grpcCall(session, '/etcdserverpb.Maintenance/Status', empty)).toBe('0')
+  expect(await grpcCall(session, '/etcdserverpb.Cluster/MemberList', empty)).toBe('0')
+  expect(await grpcCall(session, '/etcdserverpb.KV/Range', serializable)).toBe('0')
+})
