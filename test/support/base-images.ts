@@ -25,6 +25,12 @@ export const BASE_IMAGES: readonly BaseImage[] = [
     because: 'the end of Node.js 24, which comes before that of Debian 13',
     source: 'https://github.com/nodejs/release#release-schedule',
   },
+  {
+    name: 'node:24-bookworm-slim',
+    endsOn: '2028-04-30',
+    because: 'the end of Node.js 24; only a test uses this image',
+    source: 'https://github.com/nodejs/release#release-schedule',
+  },
 ]
 
 /** The time needed to build, test and release with a new base image. */

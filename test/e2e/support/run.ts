@@ -44,6 +44,7 @@ const SCENARIOS_ALONE = [
   'pod-unschedulable',
   'scaling',
   'users',
+  'programs',
   'node-drained',
   'node-pool',
   'released',

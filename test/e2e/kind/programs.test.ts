@@ -1,0 +1,232 @@
+// The operator's acceptance test. Programs that were written for etcd write and watch through the
+// life of the production RaftCluster, and nobody restarts or reconfigures them: their pods cannot
+// restart. CI runs the first two tests, and the nightly tier all of them.
+
+import { X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { parse } from 'yaml'
+import { createCa, issueCertificate, redateCa } from '../../../lib/pki/certificate.ts'
+import { expectAtMostNightly, IS_NIGHTLY } from '../../support/nightly.ts'
+import { hasS3Server, S3_SERVER } from '../../support/s3-server.ts'
+import { printDiagnostics } from '../support/diagnostics.ts'
+import { asDocumented } from '../support/drills.ts'
+import { bringImage, documented, EtcdPrograms, PROGRAMS } from '../support/etcd-programs.ts'
+import { kubectl } from '../support/kubectl.ts'
+import { PodProcess } from '../support/pod-process.ts'
+import { deleteNamespaces, ProductionCluster, secretFields } from '../support/production.ts'
+import { identities } from '../support/raft-cluster.ts'
+import { namespaceOf, RUN } from '../support/run.ts'
+import { S3_POD, startS3Pod, stopS3Pod } from '../support/s3-pod.ts'
+
+const STORAGE = namespaceOf('programs')
+const [PROD, TEAM] = [`${STORAGE}-prod`, `${STORAGE}-team`]
+const STEP_MS_MAX = 400_000
+const POLL = { timeout: STEP_MS_MAX, interval: 1000 }
+const DAY_MS = 24 * 3_600_000
+const GAP_MS_MAX = 5000
+const RECONNECT_MS_MAX = 120_000
+
+const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8')
+const programs = new EtcdPrograms(TEAM)
+let store: ProductionCluster
+
+type User = { readonly name: string; readonly password?: object }
+const DOCUMENTED_USERS: readonly User[] = parse(documented('Declare a user for each')).spec.auth
+  .users
+let users = [...DOCUMENTED_USERS, { name: 'driver', admin: true }]
+
+function validity(ageDays: number, daysLeft: number) {
+  return { notBeforeMs: Date.now() - ageDays * DAY_MS, notAfterMs: Date.now() + daysLeft * DAY_MS }
+}
+
+async function applyManifest(): Promise<void> {
+  await store.apply(users.map((user) => ({ ...user, secret: { namespace: TEAM } })))
+  await store.says('UsersReady', 'UsersApplied')
+}
+
+/** Resolves once every program has acknowledged a few more writes, with all that happened meanwhile. */
+async function everyProgramWrites(timeout: number, earlier = programs.report()) {
+  const total = await earlier
+  const missing = new Map(PROGRAMS.map((name) => [name, 3]))
+  const step = async () => {
+    const report = await programs.report()
+    for (const name of PROGRAMS) {
+      const { acknowledged, failed, failures, longestGapMs } = report[name]
+      total[name].acknowledged += acknowledged
+      total[name].failed += failed
+      total[name].failures = [...total[name].failures, ...failures].slice(0, 3)
+      total[name].longestGapMs = Math.max(total[name].longestGapMs, longestGapMs)
+      missing.set(name, failed > 0 ? 3 : missing.get(name)! - acknowledged)
+    }
+    return PROGRAMS.filter((name) => missing.get(name)! > 0).map((name) => [name, report[name]])
+  }
+  await expect.poll(step, { timeout, interval: 1000 }).toEqual([])
+  return total
+}
+
+/** Runs an event, after which every program must write, and have lost nothing and missed nothing. */
+async function expectNothingLost(event: string, act: () => Promise<unknown>) {
+  await act()
+  const total = await everyProgramWrites(RECONNECT_MS_MAX)
+  const figures = PROGRAMS.map((name) => {
+    const { acknowledged, failed, longestGapMs } = total[name]
+    return `${name} ${failed} failed of ${acknowledged + failed}, gap ${longestGapMs} ms`
+  })
+  console.info(`${event}: ${figures.join('; ')}`)
+  for (const [name, audit] of Object.entries(await programs.audit()))
+    expect.soft(audit, `${name} after ${event}`).toEqual({ lost: 0, differences: [] })
+  return total
+}
+
+/** A planned event also fails no call. */
+async function expectNoFailedCall(event: string, act: () => Promise<unknown>): Promise<void> {
+  for (const [name, { failures, longestGapMs }] of Object.entries(
+    await expectNothingLost(event, act),
+  )) {
+    expect.soft(failures, `the failed calls of ${name} in ${event}`).toEqual([])
+    expectAtMostNightly(`the gap of ${name} in ${event}`, longestGapMs, GAP_MS_MAX)
+  }
+}
+
+async function replaceFields(namespace: string, name: string, stringData: object): Promise<void> {
+  await kubectl(['patch', 'secret', name, '-n', namespace, '-p', JSON.stringify({ stringData })])
+}
+
+async function trustedByPrograms(): Promise<X509Certificate> {
+  return new X509Certificate((await secretFields(TEAM, 'store-user-go'))['ca.crt']!)
+}
+
+/** The members get their files from the kubelets, some seconds after the Secrets have changed. */
+async function certificatesSettle(): Promise<void> {
+  await store.says('TLSReady', 'Issued')
+}
+
+test("the manual's Go and Python code is the code that runs here", () => {
+  expect(read('../../system/clients/go/mirror/main.go')).toContain(documented('Go'))
+  expect(read('../programs/mirror.py')).toContain(documented('Python'))
+})
+
+// In a shared cluster, the operator has no permission in these namespaces.
+describe.runIf(RUN.cluster === 'kind' && hasS3Server("etcd's programs on kind"))(
+  'programs that nobody restarts',
+  { timeout: 900_000 },
+  () => {
+    const ca = createCa({ commonName: 'store', ...validity(1, 1800) })
+
+    beforeAll(async () => {
+      const [bucket] = await Promise.all([startS3Pod(STORAGE, S3_SERVER!), bringImage()])
+      store = new ProductionCluster({ namespace: PROD, name: 'store', bucket, ca })
+      await Promise.all([PROD, TEAM].map((name) => store.createNamespace(name)))
+    })
+
+    beforeEach(({ onTestFailed }) => {
+      onTestFailed(() => programs.printLogs())
+      onTestFailed(() => printDiagnostics(PROD))
+    })
+
+    afterAll(() => Promise.all([deleteNamespaces(PROD, TEAM), stopS3Pod(STORAGE)]))
+
+    test('start as the manual configures them', async () => {
+      await applyManifest()
+      await store.says('AuthReady', 'AuthEnabled')
+      await programs.start(PROD)
+      await expect.poll(() => programs.report(), POLL).toBeDefined()
+      await expectNothingLost('the start', () => everyProgramWrites(STEP_MS_MAX))
+    })
+
+    test('fail no call in the scheduled renewal of the CA and a rolling restart', async () => {
+      await expectNoFailedCall('the renewal of the CA', async () => {
+        const first = await trustedByPrograms()
+        // Time passes for the operator: the same CA is now past two thirds of its lifetime.
+        const aged = redateCa(ca, validity(1300, 500))
+        await replaceFields(PROD, 'store-ca-key', { 'tls.crt': aged.certificate })
+        await replaceFields(PROD, 'store-ca', { 'tls.crt': aged.certificate })
+        const former = [first, new X509Certificate(aged.certificate)].map((one) => one.serialNumber)
+        const isRenewed = async () => !former.includes((await trustedByPrograms()).serialNumber)
+        await expect.poll(isRenewed, POLL).toBe(true)
+        await certificatesSettle()
+      })
+      await expectNoFailedCall('a rolling restart', () => store.restartMembers())
+    })
+
+    describe.runIf(IS_NIGHTLY)('at night', () => {
+      test('fail no call when users come and change', async () => {
+        const permissions = [{ keys: ['/newcomer/'] }]
+        const changed = users.map((user) => (user.name === 'go' ? { ...user, password: {} } : user))
+        users = [...changed, { name: 'newcomer', password: {}, permissions } as User]
+        await expectNoFailedCall('a new user and a new password', applyManifest)
+        expect(await secretFields(TEAM, 'store-user-go')).toHaveProperty('password')
+      })
+
+      test('fail no call when certificates are renewed, and in an upgrade after that', async () => {
+        const leaves = [
+          ...['store-server-tls', 'store-peer-tls'].map((name) => [PROD, name] as const),
+          ...PROGRAMS.map((name) => [TEAM, `store-user-${name}`] as const),
+        ]
+        await expectNoFailedCall('renewed certificates', async () => {
+          for (const [namespace, name] of leaves) {
+            const fields = () => secretFields(namespace, name)
+            const leaf = new X509Certificate((await fields())['tls.crt']!)
+            const request = {
+              commonName: leaf.subject.replace('CN=', ''),
+              usages: ['server', 'client'],
+              hosts: leaf.subjectAltName?.split(', ').map((one) => one.replace(/^.*?:/, '')) ?? [],
+            } as const
+            const { certificate, key } = issueCertificate({ ...request, ...validity(61, 29) }, ca)
+            await replaceFields(namespace, name, { 'tls.crt': certificate, 'tls.key': key })
+            await expect.poll(fields, POLL).not.toMatchObject({ 'tls.crt': certificate })
+          }
+          await certificatesSettle()
+        })
+        await expectNoFailedCall('an upgrade', () => store.rollOut({ version: RUN.nextVersion }))
+      })
+
+      test.each([5, 3])('fail no call while the cluster scales to %i', async (replicas) => {
+        await expectNoFailedCall(`scaling to ${replicas}`, async () => {
+          await store.patch({ replicas })
+          await store.cluster.hasSize(replicas, STEP_MS_MAX)
+        })
+      })
+
+      test("go on after the loss of the leader's volume", async () => {
+        await expectNothingLost('a lost volume', async () => {
+          const before = (await store.cluster.get())!
+          const lost = before.status!.leader!.name
+          for (const command of [
+            'kubectl annotate pvc data-demo-1 raftbase.io/allow=true --overwrite',
+            'kubectl delete pvc data-demo-1 --wait=false',
+            'kubectl delete pod demo-1 --grace-period=0 --force',
+          ])
+            await asDocumented(PROD, command, { 'demo-1': lost })
+          await store.cluster.shows(`${lost} to be replaced`, STEP_MS_MAX, (seen) => {
+            return ![identities(before)[lost], ''].includes(identities(seen)[lost] ?? '')
+          })
+          await store.cluster.hasSize(3, STEP_MS_MAX)
+        })
+      })
+
+      test('work again, with true caches, after a rebuild that lost the last writes', async () => {
+        await store.says('ArchiveHealthy', 'Archiving')
+        const bucket = await PodProcess.of(STORAGE, S3_POD)
+        await bucket.freeze()
+        for (let round = 0; round < 2; round++) await everyProgramWrites(STEP_MS_MAX)
+        await deleteNamespaces(PROD)
+        await bucket.thaw()
+        await store.createNamespace(PROD)
+        await applyManifest()
+        const rebuiltMs = performance.now()
+        await everyProgramWrites(RECONNECT_MS_MAX)
+        const leftMs = () => RECONNECT_MS_MAX - (performance.now() - rebuiltMs)
+        const differing = async () =>
+          Object.entries(await programs.audit()).filter(([, one]) => one.differences.length > 0)
+        await expect.poll(differing, { timeout: leftMs() }).toEqual([])
+        console.info(
+          `every program worked again after ${Math.round(RECONNECT_MS_MAX - leftMs())} ms`,
+        )
+        const { go, python, apisix, apiserver } = await programs.audit()
+        for (const { lost } of [go, python, apisix, apiserver]) expect(lost).toBeGreaterThan(0)
+      })
+    })
+  },
+)
