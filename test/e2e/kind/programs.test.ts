@@ -29,6 +29,7 @@ const RECONNECT_MS_MAX = 120_000
 
 const read = (path: string) => readFileSync(new URL(path, import.meta.url), 'utf8')
 const programs = new EtcdPrograms(TEAM)
+const ca = createCa({ commonName: 'store', ...validity(1, 1800) })
 let store: ProductionCluster
 
 type User = { readonly name: string; readonly password?: object }
@@ -41,7 +42,8 @@ function validity(ageDays: number, daysLeft: number) {
 }
 
 async function applyManifest(): Promise<void> {
-  await store.apply(users.map((user) => ({ ...user, secret: { namespace: TEAM } })))
+  const placed = users.map((user) => ({ ...user, secret: { namespace: TEAM } }))
+  await store.apply({ ca, users: placed, antiAffinity: 'Preferred' })
   await store.says('UsersReady', 'UsersApplied')
 }
 
@@ -97,11 +99,6 @@ async function trustedByPrograms(): Promise<X509Certificate> {
   return new X509Certificate((await secretFields(TEAM, 'store-user-go'))['ca.crt']!)
 }
 
-/** The members get their files from the kubelets, some seconds after the Secrets have changed. */
-async function certificatesSettle(): Promise<void> {
-  await store.says('TLSReady', 'Issued')
-}
-
 test("the manual's Go and Python code is the code that runs here", () => {
   expect(read('../../system/clients/go/mirror/main.go')).toContain(documented('Go'))
   expect(read('../programs/mirror.py')).toContain(documented('Python'))
@@ -112,11 +109,9 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server("etcd's programs on kind"))
   'programs that nobody restarts',
   { timeout: 900_000 },
   () => {
-    const ca = createCa({ commonName: 'store', ...validity(1, 1800) })
-
     beforeAll(async () => {
       const [bucket] = await Promise.all([startS3Pod(STORAGE, S3_SERVER!), bringImage()])
-      store = new ProductionCluster({ namespace: PROD, name: 'store', bucket, ca })
+      store = new ProductionCluster({ namespace: PROD, name: 'store', bucket })
       await Promise.all([PROD, TEAM].map((name) => store.createNamespace(name)))
     })
 
@@ -142,10 +137,10 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server("etcd's programs on kind"))
         const aged = redateCa(ca, validity(1300, 500))
         await replaceFields(PROD, 'store-ca-key', { 'tls.crt': aged.certificate })
         await replaceFields(PROD, 'store-ca', { 'tls.crt': aged.certificate })
-        const former = [first, new X509Certificate(aged.certificate)].map((one) => one.serialNumber)
-        const isRenewed = async () => !former.includes((await trustedByPrograms()).serialNumber)
+        const former = [first, new X509Certificate(aged.certificate)].map((one) => one.fingerprint)
+        const isRenewed = async () => !former.includes((await trustedByPrograms()).fingerprint)
         await expect.poll(isRenewed, POLL).toBe(true)
-        await certificatesSettle()
+        await store.says('TLSReady', 'Issued')
       })
       await expectNoFailedCall('a rolling restart', () => store.restartMembers())
     })
@@ -177,7 +172,7 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server("etcd's programs on kind"))
             await replaceFields(namespace, name, { 'tls.crt': certificate, 'tls.key': key })
             await expect.poll(fields, POLL).not.toMatchObject({ 'tls.crt': certificate })
           }
-          await certificatesSettle()
+          await store.says('TLSReady', 'Issued')
         })
         await expectNoFailedCall('an upgrade', () => store.rollOut({ version: RUN.nextVersion }))
       })

@@ -19,8 +19,14 @@ interface ProductionOptions {
   readonly namespace: string
   readonly name: string
   readonly bucket: { readonly endpoint: string; readonly caCertificate: string }
+}
+
+interface Choices {
   /** The CA that the cluster's owner keeps. */
   readonly ca: CertificatePair
+  readonly users: readonly object[]
+  /** kind has too few nodes to give each of five members its own. */
+  readonly antiAffinity?: 'Preferred'
 }
 
 export class ProductionCluster {
@@ -44,9 +50,9 @@ export class ProductionCluster {
     return apply(name, { apiVersion: 'v1', kind: 'Namespace', metadata })
   }
 
-  /** Applies the manifest with these users, and the Secrets that it needs. */
-  async apply(users: readonly object[]): Promise<void> {
-    const { namespace, name, bucket, ca } = this.#options
+  /** Applies the manifest, and the Secrets that it needs. */
+  async apply({ ca, users, ...scheduling }: Choices): Promise<void> {
+    const { namespace, name, bucket } = this.#options
     const secrets = {
       'store-root': { password: 'a-long-password' },
       'store-archive-key': { key: this.#archiveKey },
@@ -65,8 +71,8 @@ export class ProductionCluster {
     spec.resources = SMALL
     spec.storage.storageClassName = RUN.otherClass
     spec.auth.users = users
-    // kind has no zones, and too few nodes to give each of five members its own.
-    delete spec.scheduling
+    delete spec.scheduling.topologySpreadConstraints
+    Object.assign(spec.scheduling, scheduling)
     const place = { endpoint: bucket.endpoint, bucket: S3_BUCKET, caSecretRef: { name: 's3' } }
     Object.assign(spec.backup.s3, place)
     const cluster = { ...manifest, metadata: { name } }
