@@ -40,6 +40,8 @@ export interface LeafFacts {
   readonly hosts: readonly string[]
   /** The SHA-256 of the cluster's CA that signed the certificate. */
   readonly signer?: string
+  /** The `identity` of that CA, which outlasts a renewal of its certificate. */
+  readonly signerIdentity?: string
   /** The SHA-256 of each CA in the certificate's trust bundle. */
   readonly trusts: readonly string[]
   readonly problem?: string

@@ -57,7 +57,10 @@ export function readLeaf(secret: KubeObject, signers: readonly X509Certificate[]
     certificate: factsOf(certificate),
     hosts: hostsOf(certificate),
     trusts,
-    ...(signer === undefined ? {} : { signer: fingerprintOf(signer) }),
+    ...(signer && {
+      signer: fingerprintOf(signer),
+      signerIdentity: caCertificateFactsOf(signer).identity,
+    }),
   }
 }
 

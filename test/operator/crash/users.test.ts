@@ -325,6 +325,10 @@ test("a CA rotation waits for the users' Secrets, and certificates are renewed i
   const before = own('tls.crt')
   world.skip(61 * DAY_MS)
   await world.until('it is renewed', () => own('tls.crt') !== before)
+  const second = own('ca.crt')
+  world.skip(1220 * DAY_MS)
+  await world.until('it has the renewed CA', () => own('ca.crt') !== second)
+  expect(own('ca.crt')).toBe(caField('tls.crt'))
 })
 
 test('fifty users take under a minute, a removal under ten seconds, and then nothing is asked', async () => {

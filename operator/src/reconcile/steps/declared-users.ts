@@ -129,7 +129,9 @@ export function hasOwnCa(model: Model): boolean {
  */
 function isRenewal({ observed }: Model, { name, live }: UserWithSecret): boolean {
   const ca = observed.tls?.ca?.facts
-  return live?.user === name && ca !== undefined && trustedOf(ca).includes(live.facts.signer ?? '')
+  if (live?.user !== name || ca === undefined) return false
+  const { signer = '', signerIdentity } = live.facts
+  return trustedOf(ca).includes(signer) || signerIdentity === ca.current.identity
 }
 
 /**
