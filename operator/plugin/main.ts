@@ -13,6 +13,7 @@ import { BACKUP } from './commands/backup.ts'
 import { COMPACT } from './commands/compact.ts'
 import { CONSOLE } from './commands/console.ts'
 import { LOGS } from './commands/logs.ts'
+import { MIGRATE } from './commands/migrate.ts'
 import { MOVE } from './commands/move.ts'
 import { RECOVER } from './commands/recover.ts'
 import { REPORT } from './commands/report.ts'
@@ -40,6 +41,7 @@ export const COMMANDS: readonly Command[] = [
   BACKUP,
   ARCHIVE,
   RESTORE,
+  MIGRATE,
   RECOVER,
   REPORT,
 ]

@@ -69,7 +69,7 @@ export function clusterAccess(
   return [...(hasTls ? [tls] : []), ...(hasLogin ? [auth] : [])]
 }
 
-function mounted(
+export function mounted(
   name: string,
   secretName: string,
   mountPath: string,

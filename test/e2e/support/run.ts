@@ -25,6 +25,7 @@ export const SHARING_SCENARIOS = [
   'peer-tls',
   'diverged',
   'etcd-snapshot',
+  'move-in',
   'plugin',
 ] as const
 

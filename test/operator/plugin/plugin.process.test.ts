@@ -11,6 +11,7 @@ import { conventionCases } from './cases/conventions.ts'
 import { logCases } from './cases/logs.ts'
 import { lossCases, recoverCases } from './cases/recover.ts'
 import { reportCases } from './cases/report.ts'
+import { migrateCases } from './cases/migrate.ts'
 import { moveCases } from './cases/move.ts'
 import { restartCases } from './cases/restart.ts'
 import { brokenTunnelCases, shellCases } from './cases/shell.ts'
@@ -49,6 +50,9 @@ describe.runIf(CAN_RUN)('kubectl raftbase', { timeout: 300_000 }, () => {
     })
     describe('move', () => {
       moveCases(scene)
+    })
+    describe('migrate', () => {
+      migrateCases(scene)
     })
     describe('report', () => {
       reportCases(scene)

@@ -34,7 +34,7 @@ import { expiriesOf, withExpiries } from './put-expiries.ts'
 export { decodeWrite, isWide } from './batch.ts'
 export { copiedBytes, copiedByWrites } from './key-rules.ts'
 export { withExpiries } from './put-expiries.ts'
-export { fromPermission, toPermission } from './auth-convert.ts'
+export { fromPermission, toAuthState, toPermission } from './auth-convert.ts'
 export {
   fromLease,
   toDelete,

@@ -60,7 +60,10 @@ export class KeptLeases {
       } catch (error) {
         if (!hasCode(error, 'CONDITION_FAILED')) throw error
         // The lease is left from an interrupted switch, or from an attempt whose response was lost.
-        await this.#renew(id)
+        // A target that was fenced also has expired leases, and revokes them only now.
+        const { TTL } = await this.#target.call(LEASE_KEEP_ALIVE, { ID: id })
+        if (TTL <= 0n) await this.#grantWhenRevoked(id, seconds)
+        this.#renewed(id)
         if ((await grantedSeconds(this.#target, id)) !== seconds) throw otherTime(id)
       }
     })
@@ -74,6 +77,14 @@ export class KeptLeases {
 
   stop(): void {
     this.#isStopped = true
+  }
+
+  async #grantWhenRevoked(id: bigint, seconds: bigint): Promise<void> {
+    for (let waitedMs = 0; (await grantedSeconds(this.#target, id)) > 0n; waitedMs += POLL_MS) {
+      if (waitedMs > this.#target.timeoutMs) throw leaseExpired()
+      await this.#target.pause(POLL_MS)
+    }
+    await this.#target.call(LEASE_GRANT, { ID: id, TTL: seconds })
   }
 
   async #renewWhenDue(): Promise<void> {

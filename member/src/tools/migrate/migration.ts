@@ -1,6 +1,6 @@
 // The façade of this module, which runs a migration from the first checks of both clusters to its
-// end. All refusals come before the first write. The source is only ever read. docs/etcd/migrate.md
-// describes the same for users.
+// end. All refusals come before the first write. The source is only read, except that a move
+// fences it. docs/etcd/migrate.md describes the same for users.
 
 import { equalBytes, prefixEnd } from '../../../../lib/bytes.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
@@ -13,6 +13,7 @@ import { isBookkeeping, MACHINE_PREFIX, mustBeCopyable, OWNER_KEY } from './keys
 import { listLeases } from './leases.ts'
 import { isSameCounter } from './machine-logs.ts'
 import { RAISE_REVISION } from './methods.ts'
+import { Move, type Moved, type Preparation } from './move.ts'
 import { countKeys, currentRevision, pagesOf, pairsOf, readRange } from './pages.ts'
 import type { Report } from './progress.ts'
 import { Side, type SideAddress } from './side.ts'
@@ -20,6 +21,7 @@ import { changedByOthers, type Switched, switchOver } from './switch.ts'
 import { type Bookkeeping, readBookkeeping, TakenOver, Target } from './target.ts'
 
 export { quoteKey } from './keys.ts'
+export type { Moved } from './move.ts'
 export type { Progress } from './progress.ts'
 export type { SideAddress } from './side.ts'
 export type { Switched } from './switch.ts'
@@ -30,6 +32,8 @@ export interface MigrationOptions {
   readonly to: SideAddress
   /** If false, the copy follows the source until the signal aborts or another run takes over. */
   readonly switches: boolean
+  /** If true, the switch fences the source instead of waiting for it, and users are copied too. */
+  readonly moves?: boolean
   /** If true, keys that differ in the target of an unfinished copy may be replaced. */
   readonly overwrites: boolean
   /** How long the source must have had no write before the switch. */
@@ -45,6 +49,8 @@ export interface MigrationOptions {
 const FOLLOW_MS = 200
 /** Raising an etcd's revision takes one write per revision. This many take well under a minute. */
 const RAISING_WRITES_MAX = 100_000
+/** A move back to etcd must make up for all writes since the move. Its clients do not wait. */
+const MOVE_RAISING_WRITES_MAX = 10_000_000
 const BUMP_AHEAD = 1_000_000_000
 /** If two runs start at once, they retry their claims up to this many times. */
 const CLAIMS_MAX = 5
@@ -53,7 +59,7 @@ const CLAIMS_MAX = 5
  * Resolves after the switch. Rejects with a RaftbaseError, such as TakenOver, or with the signal's
  * reason.
  */
-export async function migrate(options: MigrationOptions): Promise<Switched> {
+export async function migrate(options: MigrationOptions): Promise<Switched | Moved> {
   const { timeoutMs, report, switches } = options
   // This aborts the requests that are still in flight when one has failed.
   const end = new AbortController()
@@ -68,6 +74,7 @@ export async function migrate(options: MigrationOptions): Promise<Switched> {
     await mustBeTwoClusters(source, side)
     await mustHaveCopyableKeys(source)
     await mustHaveMovableDeadlines(source, side)
+    if (options.moves === true) return await move({ source, side, options })
     if (switches) {
       const earlier = await earlierSwitch(source, side)
       if (earlier !== undefined) return earlier
@@ -76,6 +83,32 @@ export async function migrate(options: MigrationOptions): Promise<Switched> {
     return await (switches ? switchOver(copy, options.quietMs) : follow(copy))
   } finally {
     end.abort()
+  }
+}
+
+async function move(claimed: Claim): Promise<Moved> {
+  const { source, side, options } = claimed
+  const end = new AbortController()
+  const shared = { timeoutMs: options.timeoutMs, report: options.report, signal: end.signal }
+  const steady = {
+    source: new Side({ ...options.from, ...shared, name: 'source' }),
+    target: new Side({ ...options.to, ...shared, name: 'target' }),
+  }
+  try {
+    // A side waits for the whole timeout only after its first response.
+    await Promise.all([currentRevision(steady.source), currentRevision(steady.target)])
+    return await new Move({
+      source,
+      target: side,
+      steady,
+      canRaise: await servesRaise(side),
+      report: options.report,
+      claim: (preparation) => claim(claimed, preparation),
+    }).run()
+  } finally {
+    end.abort()
+    steady.source.close()
+    steady.target.close()
   }
 }
 
@@ -145,7 +178,7 @@ interface Claim {
 }
 
 /** Makes this run the one that may write to the target. */
-async function claim(claimed: Claim): Promise<Copy> {
+async function claim(claimed: Claim, preparation?: Preparation): Promise<Copy> {
   const { source, side, options } = claimed
   const { report } = options
   const canRaise = await servesRaise(side)
@@ -155,14 +188,18 @@ async function claim(claimed: Claim): Promise<Copy> {
   for (let attempt = 0; attempt < CLAIMS_MAX; attempt++) {
     const bookkeeping = await readBookkeeping(side)
     if (bookkeeping.owner === undefined) {
-      if (!(await isNew(side))) continue
       const revision = await currentRevision(source)
-      if (!canRaise) mustBeWithinReach(side, revision)
-      if (!(await target.maybeBegin({ stage: 'copy', revision }))) continue
+      // A target at a higher revision has been switched to, so its data is the newer one.
+      const overData = preparation?.isWayBack === true && bookkeeping.revision < revision
+      if (!overData && !(await isNew(side))) continue
+      if (!canRaise) mustBeWithinReach(side, revision, options)
+      await preparation?.prepare()
+      if (!(await target.maybeBegin({ stage: 'copy', revision }, { overData }))) continue
       report({ type: 'began', source: source.clusterId, target: side.clusterId })
       return copy
     }
     await mustBeResumable(claimed, { ...bookkeeping, owner: bookkeeping.owner })
+    await preparation?.prepare()
     if (!(await target.maybeTakeOver(bookkeeping.owner))) continue
     report({ type: 'resumed', revision: target.checkpoint.revision })
     if (options.overwrites || target.checkpoint.stage === 'switch') await copy.startOver()
@@ -177,6 +214,8 @@ async function servesRaise(target: Side): Promise<boolean> {
     return true
   } catch (error) {
     if (hasCode(error, 'ROUTE_NOT_FOUND')) return false
+    // A fenced target refuses the call, so it knows the method.
+    if (hasCode(error, 'CLUSTER_CORRUPT')) return true
     throw error
   }
 }
@@ -195,8 +234,13 @@ async function isNew(target: Side): Promise<boolean> {
   )
 }
 
-function mustBeWithinReach(target: Side, sourceRevision: number): void {
-  if (sourceRevision - target.revision <= RAISING_WRITES_MAX) return
+function mustBeWithinReach(
+  target: Side,
+  sourceRevision: number,
+  { moves }: MigrationOptions,
+): void {
+  const writesMax = moves === true ? MOVE_RAISING_WRITES_MAX : RAISING_WRITES_MAX
+  if (sourceRevision - target.revision <= writesMax) return
   throw new RaftbaseError(
     'CONDITION_FAILED',
     `the target is an etcd at revision ${target.revision}, too far below the source's ${sourceRevision} to be raised by writes: save the empty target with "etcdctl snapshot save empty.db", recreate each of its members with "etcdutl snapshot restore empty.db --bump-revision ${sourceRevision + BUMP_AHEAD} --mark-compacted", and run this command again`,

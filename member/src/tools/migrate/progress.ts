@@ -15,6 +15,10 @@ export type Progress =
   | { readonly type: 'leasing'; readonly leases: number; readonly keys: number }
   /** The target cannot store deadlines, so keys get leases instead. */
   | { readonly type: 'converting'; readonly leases: number; readonly keys: number }
+  | { readonly type: 'copyingUsers' | 'fenced' | 'unfenced' | 'admitting' }
+  | { readonly type: 'warning'; readonly text: string }
+  /** A move has failed, and could not return to the state before it. */
+  | { readonly type: 'unfinished'; readonly reason: string }
   | { readonly type: 'away'; readonly side: string; readonly reason: string }
   | { readonly type: 'back'; readonly side: string }
 

@@ -2,6 +2,7 @@
 // cluster responds, logs in if a user is given, and checks that every response comes from the same
 // cluster. Its errors name the side and the remedy.
 
+import { X509Certificate } from 'node:crypto'
 import { backoffMs } from '../../../../lib/backoff.ts'
 import { type Clock, pause, systemClock, systemTimers } from '../../../../lib/clock.ts'
 import { type ErrorCode, RaftbaseError } from '../../../../lib/errors.ts'
@@ -89,6 +90,13 @@ export class Side {
   /** The highest revision in any response so far. */
   get revision(): number {
     return this.#revision
+  }
+
+  /** The user that makes the calls, if authentication is on. */
+  get user(): string | undefined {
+    const { account, credentials } = this.#options
+    if (account !== undefined || credentials.cert === undefined) return account?.name
+    return /^CN=(.*)$/m.exec(new X509Certificate(credentials.cert).subject)?.[1]
   }
 
   get #flag(): string {

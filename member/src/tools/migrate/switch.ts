@@ -23,7 +23,12 @@ export interface Switched {
   readonly targetRevision: number
 }
 
-export async function switchOver(copy: Copy, quietMs: number): Promise<Switched> {
+/** `lastCheck` runs when the target is complete but not yet released, and may throw. */
+export async function switchOver(
+  copy: Copy,
+  quietMs: number,
+  lastCheck?: () => Promise<void>,
+): Promise<Switched> {
   const { source, target, report, deadlines } = copy
   await waitUntilQuiet(copy, quietMs)
   const converts = deadlines.count > 0 && !(await storesDeadlines(target.side))
@@ -70,6 +75,7 @@ export async function switchOver(copy: Copy, quietMs: number): Promise<Switched>
       }
     }
     await target.compact()
+    await lastCheck?.()
     await leases.confirm()
     await mustBeQuiet()
     await target.release()

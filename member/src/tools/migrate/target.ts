@@ -92,11 +92,14 @@ export class Target {
     return decodeCheckpoint(this.#checkpointBytes)
   }
 
-  /** Claims an empty target. Returns false, and changes nothing, if the target has a key. */
-  async maybeBegin(checkpoint: Checkpoint): Promise<boolean> {
+  /**
+   * Claims an empty target. Returns false, and changes nothing, if the target has a key. With
+   * `overData`, only the claim of another run prevents it.
+   */
+  async maybeBegin(checkpoint: Checkpoint, { overData = false } = {}): Promise<boolean> {
     const checkpointBytes = this.#encode(checkpoint)
     const response = await this.#txn(
-      [createdAt(ALL_KEYS, 0)],
+      [createdAt(overData ? { key: OWNER_KEY } : ALL_KEYS, 0)],
       [
         put({ key: OWNER_KEY, value: this.#owner }),
         put({ key: CHECKPOINT_KEY, value: checkpointBytes }),

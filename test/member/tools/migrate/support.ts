@@ -116,7 +116,25 @@ export function startMigrate(
   target: Pick<Server, 'url'>,
   ...flags: string[]
 ) {
-  const argv = [LAUNCHER, 'migrate', '--from', source.url, '--to', target.url, ...flags]
+  return startCommand(['--from', source.url, '--to', target.url, ...flags], [])
+}
+
+/** Starts the command, and resolves once it has printed `line` and paused itself with SIGSTOP. */
+export async function pausedAt(line: string, source: Server, target: Server, ...flags: string[]) {
+  const hook = `const write = process.stderr.write.bind(process.stderr)
+    process.stderr.write = (text, ...rest) => {
+      const result = write(text, ...rest)
+      if (String(text).includes(${JSON.stringify(line)})) process.kill(process.pid, 'SIGSTOP')
+      return result
+    }`
+  const preload = `--import=data:text/javascript,${encodeURIComponent(hook)}`
+  const running = startCommand(['--from', source.url, '--to', target.url, ...flags], [preload])
+  await running.says(line)
+  return running
+}
+
+function startCommand(flags: readonly string[], nodeFlags: readonly string[]) {
+  const argv = [...nodeFlags, LAUNCHER, 'migrate', ...flags]
   const migrate = new TestProcess(process.execPath, argv, { env: {} })
   const { child } = migrate
   const ended = migrate.ended.then(() => ({
@@ -132,7 +150,8 @@ export function startMigrate(
     await kill()
   })
   const says = (line: string) => migrate.until(`"${line}"`, () => migrate.stderr.includes(line))
-  return { ended, kill, says }
+  const signal = (name: NodeJS.Signals): void => void child.kill(name)
+  return { ended, kill, says, signal }
 }
 
 /** Runs a switch in this process. */

@@ -133,7 +133,10 @@ function importLeases(database: EtcdDatabase): readonly LeaseGrant[] {
   return leases
 }
 
-function importAuth(database: EtcdDatabase, { warn }: ImportOptions): AuthState | undefined {
+export function importAuth(
+  database: EtcdDatabase,
+  { warn }: Pick<ImportOptions, 'warn'>,
+): AuthState | undefined {
   let bytes = 0
   const recordsOf = <Named extends { readonly name: string }>(
     bucket: 'authUsers' | 'authRoles',

@@ -33,7 +33,7 @@ const SETTINGS: readonly CommandSetting[] = [
   {
     name: 'from',
     aliases: [],
-    help: 'client URLs of the source, an etcd or a raftbase cluster; it is only read',
+    help: 'client URLs of the source, an etcd or a raftbase cluster; only --move changes it',
     fallback: undefined,
     accepted: URLS,
   },
@@ -49,6 +49,14 @@ const SETTINGS: readonly CommandSetting[] = [
     aliases: [],
     isSwitch: true,
     help: 'finish the migration: wait for writes to the source to stop, compare all keys, copy the leases, and exit',
+    fallback: undefined,
+    accepted: 'no value',
+  },
+  {
+    name: 'move',
+    aliases: [],
+    isSwitch: true,
+    help: 'do everything in one run: copy the keys, users and roles, make the source refuse writes, and switch',
     fallback: undefined,
     accepted: 'no value',
   },
@@ -85,14 +93,18 @@ export const MIGRATE_COMMAND: Command = {
   arguments: [],
   settings: SETTINGS,
   example: `raftbase migrate --from http://10.0.0.1:2379 --to http://10.0.1.1:2379
-  raftbase migrate --from http://10.0.0.1:2379 --to http://10.0.1.1:2379 --switch`,
+  raftbase migrate --from http://10.0.0.1:2379 --to http://10.0.1.1:2379 --switch
+  raftbase migrate --from http://10.0.0.1:2379 --to http://10.0.1.1:2379 --move`,
   about: `The command copies all keys while clients keep using the source, then follows the source's
 changes until you stop it. It stores its progress in the target, so the same command resumes after an
 interruption.
 
 To cut over, stop the clients that write, run the command with --switch, and point the clients at the
 target. The target then has the same keys, values and leases, at higher revisions than the source. History,
-users and roles are not copied.`,
+users and roles are not copied.
+
+With --move, the writers need not stop first. The command fences the source with the alarm CORRUPT, and
+lifts that fence if it fails. It also copies users, passwords and roles. To move back, swap --from and --to.`,
   exitCodes:
     '0 switched (without --switch: stopped), 1 refused or failed, 2 malformed command line',
   run: async (command, argv) => (await import('./migrate.ts')).runMigrate(command, argv),

@@ -2,11 +2,13 @@
 // error.
 
 import { systemClock } from '../../../../../lib/clock.ts'
+import { escapeControls } from '../../../../../lib/config/config.ts'
 import { parseDuration, type Parsed } from '../../../../../lib/config/typed-text.ts'
 import { printError } from '../../../../../lib/process/terminal.ts'
 import { parseAdvertiseUrl } from '../../../config/address.ts'
 import {
   type MigrationOptions,
+  type Moved,
   migrate,
   type SideAddress,
   type Switched,
@@ -37,10 +39,15 @@ function read(flags: CommandFlags): Given {
     const accepted = 'the client URLs of the cluster to copy, like https://10.0.0.1:2379'
     flags.refuse({ field: '-from', reason: 'is missing', accepted })
   }
+  if (flags.isGiven('move') && flags.isGiven('quiet-period')) {
+    const reason = 'has no effect with -move, which stops the writers itself: leave it out'
+    flags.refuse({ field: '-quiet-period', reason })
+  }
   return {
     from: readSide(flags, 'from'),
     to: readSide(flags, 'to'),
-    switches: flags.isGiven('switch'),
+    switches: flags.isGiven('switch') || flags.isGiven('move'),
+    moves: flags.isGiven('move'),
     overwrites: flags.isGiven('overwrite'),
     quietMs: flags.read('quiet-period', 2000, durationIn(0, HOUR_MS)),
     timeoutMs: flags.read('timeout', 60_000, durationIn(1000, 24 * HOUR_MS)),
@@ -99,12 +106,25 @@ async function run(given: Given): Promise<Printed> {
   }
 }
 
-function describeSwitch(switched: Switched): Printed {
+function describeSwitch(switched: Switched | Moved): Printed {
   const { keys, leases, sourceRevision, targetRevision } = switched
   return {
     json: { switched: true, ...switched },
     text: `switched: the target has ${counted(keys, 'key')} and ${counted(leases, 'lease')} at revision ${targetRevision}; the source ended at ${sourceRevision}
-Give the clients the addresses of the target now. Users and roles are not copied.
+${'users' in switched ? describeMove(switched) : 'Give the clients the addresses of the target now. Users and roles are not copied.'}
 `,
   }
+}
+
+function describeMove({ users, skippedUsers, pausedMs }: Moved): string {
+  const skipped = escapeControls(skippedUsers.join(', '))
+  return [
+    pausedMs === undefined
+      ? 'An earlier run has made the switch.'
+      : `The move copied ${counted(users, 'user')}, and paused writes for ${(pausedMs / 1000).toFixed(1)} s.`,
+    ...(skipped === ''
+      ? []
+      : [`These users are not copied, because the target manages them itself: ${skipped}.`]),
+    'Give the clients the addresses of the target now. The source refuses writes, but still answers reads and keep-alives.',
+  ].join('\n')
 }

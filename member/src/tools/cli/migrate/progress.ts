@@ -60,6 +60,18 @@ function describe(progress: Progress): string {
       return `adding ${counted(progress.leases, 'lease')} with ${counted(progress.keys, 'key')}`
     case 'converting':
       return `the target cannot store deadlines: attaching ${counted(progress.keys, 'key')} with a TTL to ${counted(progress.leases, 'new lease')}, rounding the remaining time up`
+    case 'copyingUsers':
+      return 'copying the users and roles'
+    case 'fenced':
+      return 'the source is fenced: it refuses writes'
+    case 'unfenced':
+      return 'the fence is lifted: the source accepts writes again'
+    case 'admitting':
+      return 'the target has taken over: giving the users their roles'
+    case 'warning':
+      return `warning: ${progress.text}`
+    case 'unfinished':
+      return `warning: ${progress.reason}: run the command again`
     case 'away':
       return `waiting for the ${progress.side}: ${progress.reason}`
     case 'back':
