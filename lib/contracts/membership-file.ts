@@ -8,6 +8,7 @@
 //      "members": [ { "name": "demo-0", "ordinal": 0, "incarnation": 1, "raftId": "a1…",
 //                     "state": "Voter", "peerUrl": "http://demo-0.demo-peer.prod.svc:2380" } ] }
 
+import { type Exposure, isExposure } from './exposure.ts'
 import { clusterIdOf, describeInitialCluster, memberIdOf } from './identity.ts'
 import { parseJson } from '../config/json-text.ts'
 import {
@@ -105,6 +106,8 @@ export interface MembershipDocument {
   readonly draining?: readonly string[]
   /** True if another cluster has taken this one's place in its archive. Members then refuse writes. */
   readonly replaced?: boolean
+  /** This is present if the cluster is reachable from outside Kubernetes. */
+  readonly exposure?: Exposure
 }
 
 export type ParsedMembership =
@@ -214,6 +217,9 @@ function problemsOfDocument(value: Readonly<Record<string, unknown>>): string[] 
   const { clusterId, draining = [] } = value
   if (!Array.isArray(draining) || !draining.every(ENTRY_FIELDS['name']!.is)) {
     problems.push('draining: is not a list of member names')
+  }
+  if (value['exposure'] !== undefined && !isExposure(value['exposure'])) {
+    problems.push('exposure: does not have the lists of strings internalHosts and alternatives')
   }
   for (const flag of ['formed', 'restored', 'replaced']) {
     if (value[flag] !== undefined && typeof value[flag] !== 'boolean') {

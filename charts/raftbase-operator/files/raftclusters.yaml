@@ -1675,12 +1675,25 @@ spec:
                       # +operatorDefault: {}
                       type: object
                       description: The Service NAME-client, which routes to all ready members.
+                      x-kubernetes-validations:
+                        - rule: "!has(self.nodePort) || self.type != 'ClusterIP'"
+                          message: nodePort needs the type NodePort or LoadBalancer; set the type, or remove nodePort
                       properties:
                         type:
                           type: string
                           enum: [ClusterIP, NodePort, LoadBalancer]
                           default: ClusterIP
-                          description: Type of the Service.
+                          description: >-
+                            Type of the Service. With NodePort or LoadBalancer, a client outside Kubernetes that asks
+                            for the member list gets the address that it dialled.
+                        nodePort:
+                          type: integer
+                          format: int32
+                          minimum: 1
+                          maximum: 65535
+                          description: >-
+                            The port on the nodes for etcd clients, usually from 30000 to 32767. If unset, Kubernetes
+                            chooses one, and another one whenever the Service is created again.
                         labels: &service-labels
                           type: object
                           maxProperties: 32
@@ -2302,7 +2315,7 @@ spec:
                 notices:
                   type: array
                   x-kubernetes-list-type: atomic
-                  description: Slow members, advice about placement and users, and why a move, a restart or an annotation has no effect.
+                  description: Slow members, advice about placement, users and external access, and why a move, a restart or an annotation has no effect.
                   items:
                     # +typeName: Notice
                     type: object
@@ -2311,7 +2324,7 @@ spec:
                       reason:
                         type: string
                         enum: [PoorPlacement, MovePending, MoveBlocked, RestartHeld, RequestIgnored, RequestCompleted, MemberSlow,
-                          UserMissing, UsersOverlap, ClientCertificateExpiring]
+                          UserMissing, UsersOverlap, ClientCertificateExpiring, ExternalAccessLimited]
                         description: The kind of notice. MovePending and RequestCompleted need no action.
                       member:
                         type: string

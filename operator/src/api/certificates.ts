@@ -147,6 +147,10 @@ export function leavesOf(cluster: RaftCluster): readonly LeafOrder[] {
       ...own,
       ...addedHosts(cluster),
     ]
+    // Another CA may have name constraints, or be trusted elsewhere. With some load balancers, an
+    // annotation would then get any name signed.
+    const balanced = client.source === 'SelfManaged' ? (cluster.loadBalancerHosts ?? []) : []
+    hosts.push(...balanced.filter((host) => !hosts.includes(host)))
     const lifetimeMs = hoursOf(client.duration)
     const server = ['server'] as const
     orders.push({ use: 'server', commonName: `${name}-server`, usages: server, hosts, lifetimeMs })
@@ -204,7 +208,7 @@ export function providedNeeds(cluster: RaftCluster): readonly ProvidedNeed[] {
   return needs
 }
 
-function addedHosts({ spec }: RaftCluster): readonly string[] {
+export function addedHosts({ spec }: RaftCluster): readonly string[] {
   const { dnsNames = [], ipAddresses = [] } = spec.tls?.client ?? {}
   return [...dnsNames, ...ipAddresses]
 }

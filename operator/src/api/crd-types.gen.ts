@@ -904,8 +904,10 @@ export type RaftClusterSpec = {
   readonly services: {
     /** The Service NAME-client, which routes to all ready members. */
     readonly client: {
-      /** Type of the Service. */
+      /** Type of the Service. With NodePort or LoadBalancer, a client outside Kubernetes that asks for the member list gets the address that it dialled. */
       readonly type: 'ClusterIP' | 'NodePort' | 'LoadBalancer'
+      /** The port on the nodes for etcd clients, usually from 30000 to 32767. If unset, Kubernetes chooses one, and another one whenever the Service is created again. */
+      readonly nodePort?: number
       /** Additional labels of the Service. */
       readonly labels?: Readonly<Record<string, string>>
       /** Annotations of the Service, for load balancers and the like. */
@@ -1011,7 +1013,7 @@ export type PlacementStatus = {
 
 export type Notice = {
   /** The kind of notice. MovePending and RequestCompleted need no action. */
-  readonly reason: 'PoorPlacement' | 'MovePending' | 'MoveBlocked' | 'RestartHeld' | 'RequestIgnored' | 'RequestCompleted' | 'MemberSlow' | 'UserMissing' | 'UsersOverlap' | 'ClientCertificateExpiring'
+  readonly reason: 'PoorPlacement' | 'MovePending' | 'MoveBlocked' | 'RestartHeld' | 'RequestIgnored' | 'RequestCompleted' | 'MemberSlow' | 'UserMissing' | 'UsersOverlap' | 'ClientCertificateExpiring' | 'ExternalAccessLimited'
   /** The member that is waiting or slow. */
   readonly member?: string
   /** The user whose certificate expires. */
@@ -1368,7 +1370,7 @@ export type RaftClusterStatus = {
   readonly failingPod?: string
   /** What the cluster survives, judging by where its healthy voters run. */
   readonly placement?: PlacementStatus
-  /** Slow members, advice about placement and users, and why a move, a restart or an annotation has no effect. */
+  /** Slow members, advice about placement, users and external access, and why a move, a restart or an annotation has no effect. */
   readonly notices?: ReadonlyArray<Notice>
   /** The quotas and volumes that are full or nearly full, while Degraded has the reason NoSpace or StorageNearFull. */
   readonly lowSpace?: ReadonlyArray<LowSpace>

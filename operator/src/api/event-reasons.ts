@@ -71,6 +71,7 @@ export const EVENT_REASONS = [
   'UserConflict',
   'SecretConflict',
   'SecretNotAccepted',
+  'ExternalAccessLimited',
   'UserMissing',
   'UsersOverlap',
   'ClientCertificateExpiring',

@@ -21,4 +21,9 @@ export interface RaftCluster {
    * (reconcile/facts/peer-scheme.ts), and never stores it.
    */
   readonly hasPlainPeers?: true
+  /**
+   * The addresses of the client Service, if its type is LoadBalancer. The operator derives these
+   * too (reconcile/facts/exposure.ts).
+   */
+  readonly loadBalancerHosts?: readonly string[]
 }

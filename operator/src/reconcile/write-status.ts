@@ -9,7 +9,7 @@ import { RAFT_CLUSTERS } from '../api/resource-types.ts'
 import { isKubeError } from '../kube/errors.ts'
 import type { KubeApi } from '../kube/kube-api.ts'
 
-const NOTICES_SINCE_080 = new Set(['ClientCertificateExpiring'])
+const NOTICES_SINCE_080 = new Set(['ClientCertificateExpiring', 'ExternalAccessLimited'])
 const NOTICES_SINCE_070 = new Set(['MemberSlow', 'UserMissing', 'UsersOverlap'])
 
 /**

@@ -89,24 +89,28 @@ export const PEER_SERVICE: ChildKind = {
   isWanted: always,
 }
 
+export const CLIENT_SERVICE: ChildKind = {
+  title: 'client Service',
+  type: SERVICES,
+  nameOf: clientServiceName,
+  build: buildClientService,
+  isWanted: always,
+}
+
+export const LEADER_SERVICE: ChildKind = {
+  title: 'leader Service',
+  type: SERVICES,
+  nameOf: leaderServiceName,
+  build: buildLeaderService,
+  isWanted: (cluster) => cluster.spec.services.leader.enabled,
+}
+
 /** The StatefulSet comes last, because it starts the first pod. */
 export const CHILDREN: readonly ChildKind[] = [
   SERVICE_ACCOUNT,
   PEER_SERVICE,
-  {
-    title: 'client Service',
-    type: SERVICES,
-    nameOf: clientServiceName,
-    build: buildClientService,
-    isWanted: always,
-  },
-  {
-    title: 'leader Service',
-    type: SERVICES,
-    nameOf: leaderServiceName,
-    build: buildLeaderService,
-    isWanted: (cluster) => cluster.spec.services.leader.enabled,
-  },
+  CLIENT_SERVICE,
+  LEADER_SERVICE,
   {
     title: 'application Service',
     type: SERVICES,

@@ -35,7 +35,7 @@ export function membershipDocument(context: RenderContext): MembershipDocument {
     ...(phase === 'Completing' ? { formed: true } : {}),
     ...(isFirstStart && cluster.spec.bootstrap?.restore !== undefined ? { restored: true } : {}),
     ...defined({ clusterId, recovery: membership.recovery, draining: membership.draining }),
-    ...defined({ replaced: membership.replaced }),
+    ...defined({ replaced: membership.replaced, exposure: membership.exposure }),
     epoch: membership.epoch,
     initialCluster: initialMembers(cluster, initialCount)
       .map(({ name, peerUrl }) => `${name}=${peerUrl}`)

@@ -2,6 +2,7 @@
 // from the context to one object to apply. Nothing in the pod template depends on the number of
 // members.
 
+import type { Exposure } from '../../../lib/contracts/exposure.ts'
 import type { MembershipEntry, RecoveryOrder } from '../../../lib/contracts/membership-file.ts'
 import { fingerprint } from '../api/canonical.ts'
 import type { KubeObject, ObjectMeta } from '../api/kube-object.ts'
@@ -68,6 +69,7 @@ export interface RenderContext {
     /** The pods that have left the Services. It is absent if there are none. */
     readonly draining?: readonly string[]
     readonly replaced?: true
+    readonly exposure?: Exposure
   }
   /** The renderer revision for the pods. */
   readonly renderer: number

@@ -1,6 +1,7 @@
 // A cluster's Services: one that gives each member a DNS name whether or not it is ready, one for
 // all ready members, and optionally one for the leader.
 
+import { defined } from '../../../lib/defined.ts'
 import { ROLE_LABEL, selectorLabels } from '../api/labels.ts'
 import { clientServiceName, leaderServiceName, peerServiceName, PORTS } from '../api/names.ts'
 import { type Builder, childMeta, withoutDraining } from './render.ts'
@@ -51,7 +52,10 @@ export const buildClientService: Builder = (context) => {
     spec: {
       type: client.type,
       selector: { ...selectorLabels(name), ...withoutDraining(context) },
-      ports: portsOf(['client', 'api']),
+      ports: [
+        { ...portsOf(['client'])[0], ...defined({ nodePort: client.nodePort }) },
+        ...portsOf(['api']),
+      ],
     },
   }
 }

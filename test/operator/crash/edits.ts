@@ -184,6 +184,7 @@ export const EDITS: Edits = { ...MAJOR_EDITS, ...MINOR_EDITS }
 
 /** The fields that no walk edits, each with its reason. */
 export const EXCLUDED_FIELDS: Readonly<Record<string, string>> = {
+  'services.client.nodePort': 'it is valid only with some types; exposure.test.ts sets it',
   clusterDomain: 'It is immutable once the cluster has formed.',
   bootstrap: 'It is read once, when the cluster is created.',
   recovery: 'It orders one recovery, and is no state that a new cluster could have.',

@@ -83,6 +83,7 @@ export const ACCEPTED: readonly (readonly [string, Json])[] = [
       },
     },
   ],
+  ['a fixed NodePort', { services: { client: { type: 'NodePort', nodePort: 32379 } } }],
   ['no disruption budget', { disruption: { pdb: 'None', unhealthyPodEviction: 'AlwaysAllow' } }],
   ['a cluster that is paused and protected', { paused: true, deletionProtection: true }],
 ]
@@ -93,6 +94,11 @@ export const REFUSED: readonly (readonly [string, Json, RegExp])[] = [
     'a StorageClass that cannot exist',
     { storage: { storageClassName: 'example.org/Fast' } },
     /must be the name of a StorageClass/,
+  ],
+  [
+    'a nodePort without its type',
+    { services: { client: { nodePort: 32379 } } },
+    /nodePort needs the type NodePort or LoadBalancer/,
   ],
   ['no version', { version: null }, /spec\.version: Required value/],
   [

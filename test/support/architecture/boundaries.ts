@@ -62,6 +62,7 @@ const SHARED_WITH_MEMBER: readonly AllowedImport[] = [
   { path: 'lib/contracts/archive-report.ts' },
   { path: 'lib/contracts/client-pod.ts' },
   { path: 'lib/contracts/default-quota.ts' },
+  { path: 'lib/contracts/exposure.ts' },
   { path: 'lib/contracts/identity.ts' },
   { path: 'lib/contracts/membership-file.ts' },
   { path: 'lib/contracts/user-credentials.ts' },

@@ -384,6 +384,7 @@ function membershipSource(
     onChange: () => host.changed(),
   })
   host.reportMembershipFile(() => source.status)
+  host.reportExposure(() => source.found.document?.exposure)
   return source
 }
 

@@ -13,7 +13,7 @@ import { LastEvents } from './last-events.ts'
 import type { Status } from '../../net/grpc/status.ts'
 
 export interface ServicesOptions {
-  readonly node: Pick<MemberNode, 'serving'>
+  readonly node: Pick<MemberNode, 'serving' | 'exposure'>
   readonly admission: Admission
   /** A member passes the budget that all its front ends share. */
   readonly budget: ByteBudget
@@ -61,7 +61,7 @@ export class Services {
   /** These count the lease renewals that have no response yet. */
   readonly renewalShares = new UserShares()
   readonly #messageBytesMax: () => number
-  readonly #node: Pick<MemberNode, 'serving'>
+  readonly #node: Pick<MemberNode, 'serving' | 'exposure'>
   #header: Header | undefined
 
   constructor(options: ServicesOptions) {
@@ -80,6 +80,10 @@ export class Services {
 
   get member(): ServingMember | undefined {
     return this.#node.serving
+  }
+
+  get exposure(): MemberNode['exposure'] {
+    return this.#node.exposure
   }
 
   get messageBytesMax(): number {

@@ -2,6 +2,7 @@
 // and embedding) each hold a `MemberNode`, which exists for the life of the process. It gives them
 // the `ServingMember` while the member takes part in its cluster.
 
+import type { Exposure } from '../../../../lib/contracts/exposure.ts'
 import type { RaftbaseError } from '../../../../lib/errors.ts'
 import type { StateMachine } from '../apply/state-machine.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
@@ -71,6 +72,8 @@ export interface MemberNode extends MemberView {
   readonly keys: KeyNode
   /** This is undefined until the member has read its log, and with it the users. */
   readonly access: AuthNode | undefined
+  /** This is set while the operator exposes the cluster outside Kubernetes. */
+  readonly exposure?: Exposure | undefined
 }
 
 /** `requests` takes callbacks, for the hot path. The methods below wrap it in promises. */

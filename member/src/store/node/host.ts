@@ -2,6 +2,7 @@
 // from before the data directory is inspected until after the member has stopped. While no member
 // runs, the host responds in its place and gives the reason.
 
+import type { Exposure } from '../../../../lib/contracts/exposure.ts'
 import type { Clock, Timers } from '../../../../lib/clock.ts'
 import { RaftbaseError } from '../../../../lib/errors.ts'
 import { admissionLimits } from '../../config/limits.ts'
@@ -55,6 +56,7 @@ export class MemberHost implements MemberNode {
   #directory: DataDirectoryStatus = { state: 'Unknown' }
   #identity: Identity | undefined
   #membershipFile: (() => MembershipFileStatus) | undefined
+  #exposure: (() => Exposure | undefined) | undefined
   #configFile: (() => ConfigFileStatus | undefined) | undefined
   #tls: (() => TlsReport) | undefined
   #disk: (() => DiskCapacity | undefined) | undefined
@@ -133,6 +135,14 @@ export class MemberHost implements MemberNode {
 
   reportMembershipFile(status: () => MembershipFileStatus): void {
     this.#membershipFile = status
+  }
+
+  reportExposure(exposure: () => Exposure | undefined): void {
+    this.#exposure = exposure
+  }
+
+  get exposure(): Exposure | undefined {
+    return this.#exposure?.()
   }
 
   reportConfigFile(status: () => ConfigFileStatus | undefined): void {

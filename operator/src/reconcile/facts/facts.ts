@@ -23,6 +23,7 @@ import { isFenced, withSurvivor } from './fence.ts'
 import { freezeOf, type Freeze } from './freeze.ts'
 import { electorateOf, type Electorate } from './electorate.ts'
 import { type MemberView, reportsOf, viewMembers } from './members.ts'
+import { withLoadBalancer } from './exposure.ts'
 import { withPeerScheme } from './peer-scheme.ts'
 import { storedRenderer } from './rendered-by.ts'
 import { INITIAL_MEMBERS_MAX, ordinalsBelow, type Roster, rosterOf } from './roster.ts'
@@ -100,7 +101,8 @@ export function gatherFacts(found: Observed): Facts {
   const ours = new Map([...found.children].filter(([, object]) => belongsTo(object, metadata)))
   const membershipFile = recordedMembership(ours.get(MEMBERSHIP.title))
   const statefulSet = ours.get(STATEFUL_SET.title)
-  const observed = withPeerScheme(found, { statefulSet, recorded: membershipFile?.document })
+  const exposed = withLoadBalancer(found, ours)
+  const observed = withPeerScheme(exposed, { statefulSet, recorded: membershipFile?.document })
   const { cluster } = observed
   const recorded = membershipFile && withSurvivor(cluster, membershipFile.document)
   const reports = reportsOf(observed)

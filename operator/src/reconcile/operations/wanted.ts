@@ -18,6 +18,7 @@ import type { RenderContext } from '../../resources/render.ts'
 import { configurationOf } from './configuration.ts'
 import { isDraining } from './drain.ts'
 import { areClientsServing } from '../facts/clients.ts'
+import { exposureOf } from '../facts/exposure.ts'
 import type { Facts } from '../facts/facts.ts'
 import { isReplaced, orderOf, withOrderedSurvivor } from '../facts/fence.ts'
 import { isPlain, withScheme } from '../facts/peer-scheme.ts'
@@ -53,6 +54,7 @@ export function renderContextOf(
     ...defined({ recovery: orderOf(cluster, facts.recorded) }),
     ...(draining.length === 0 ? {} : { draining: draining.toSorted() }),
     ...(isReplaced(facts) ? ({ replaced: true } as const) : {}),
+    ...defined({ exposure: exposureOf(cluster, facts.ours) }),
   }
   const drafted = { ...base, replicas: 0, membership: { ...contents, epoch: 0 } }
   const epoch = epochOf(facts, drafted)

@@ -13,6 +13,7 @@ import { dueMoves } from '../placement/due-moves.ts'
 import type { Improvement } from '../placement/improvement.ts'
 import type { Model } from '../steps/model.ts'
 import { clientCertificateNotices } from './client-certificates.ts'
+import { exposureNotices } from './exposure.ts'
 import { describeImprovement } from './placement.ts'
 import { userNotices } from './users.ts'
 
@@ -45,6 +46,7 @@ export function noticesOf(model: Model, better: Improvement | undefined): Notice
   notices.push(
     ...userNotices(model),
     ...clientCertificateNotices(model),
+    ...exposureNotices(model),
     ...[MOVE_ANNOTATION, REPLACE_ANNOTATION].flatMap((one) => answerTo(model, one) ?? []),
   )
   return notices.length === 0 ? undefined : notices

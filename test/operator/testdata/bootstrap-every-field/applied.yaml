@@ -198,7 +198,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: c06885eda4f1fd7e
+    raftbase.io/applied: 93bd9b9898282427
 data:
   membership.json: >
     {
@@ -207,6 +207,22 @@ data:
       "token": "9c1e3b52-70a1-4c5f-8f0e-0242ac120002",
       "phase": "Bootstrapping",
       "clusterId": "3441a5148dcee20b",
+      "exposure": {
+        "internalHosts": [
+          "localhost",
+          "*.svc",
+          "*.svc.k8s.example.org",
+          "demo-client",
+          "demo-client.prod",
+          "demo-leader",
+          "demo-leader.prod",
+          "demo-peer",
+          "demo-peer.prod",
+          "*.demo-peer",
+          "*.demo-peer.prod"
+        ],
+        "alternatives": []
+      },
       "epoch": 1,
       "initialCluster": "demo-0=http://demo-0.demo-peer.prod.svc.k8s.example.org:2380,demo-1=http://demo-1.demo-peer.prod.svc.k8s.example.org:2380,demo-2=http://demo-2.demo-peer.prod.svc.k8s.example.org:2380,demo-3=http://demo-3.demo-peer.prod.svc.k8s.example.org:2380,demo-4=http://demo-4.demo-peer.prod.svc.k8s.example.org:2380",
       "members": [

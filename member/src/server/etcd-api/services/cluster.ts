@@ -12,6 +12,7 @@ import type {
 import * as wire from '../../../wire/cluster.gen.ts'
 import type { Writer } from '../../../wire/writer.ts'
 import { NOT_FOR_LEARNERS } from '../error-map.ts'
+import { externalUrls } from '../external-urls.ts'
 import type { Method } from '../service-context.ts'
 import { type Status, status } from '../../../net/grpc/status.ts'
 import { type UnaryCall, unary } from '../unary.ts'
@@ -56,15 +57,30 @@ const REFUSALS: Readonly<Record<ChangeRefusal, Status>> = {
   ),
 }
 
-export const memberList = unary<wire.MemberListRequest>({
-  decode: wire.decodeMemberListRequest,
-  begin(call, member) {
-    if (call.request.linearizable) call.read()
-    else if (member.isLearner) call.end(NOT_FOR_LEARNERS)
-    else respondWithList(call, member)
-  },
-  confirmed: respondWithList,
-})
+export const memberList: Method = (request, services) => {
+  function respond(call: UnaryCall<wire.MemberListRequest>, member: ServingMember): void {
+    const { exposure } = services
+    const listed = member.clusterChanges.listedMembers()
+    const ownUrl = listed.find(({ id }) => id === member.memberId)?.clientUrls[0]
+    const urls = exposure && ownUrl ? externalUrls(request, exposure, ownUrl) : undefined
+    // A member that has never started has no URLs for any caller.
+    const members = listed.map((one) =>
+      toMember(urls && one.clientUrls.length > 0 ? { ...one, clientUrls: urls } : one),
+    )
+    const w = call.newResponse(NO_REVISION)
+    wire.writeMemberListResponse(w, { header: undefined, members })
+    call.respond(w)
+  }
+  return unary<wire.MemberListRequest>({
+    decode: wire.decodeMemberListRequest,
+    begin(call, member) {
+      if (call.request.linearizable) call.read()
+      else if (member.isLearner) call.end(NOT_FOR_LEARNERS)
+      else respond(call, member)
+    },
+    confirmed: respond,
+  })(request, services)
+}
 
 export const memberAdd = changeMethod({
   decode: wire.decodeMemberAddRequest,
@@ -103,13 +119,6 @@ export function idNumber(id: string): bigint {
 
 function idText(id: bigint): MemberId {
   return id.toString(16).padStart(16, '0') as MemberId
-}
-
-function respondWithList(call: UnaryCall<wire.MemberListRequest>, member: ServingMember): void {
-  const w = call.newResponse(NO_REVISION)
-  const members = member.clusterChanges.listedMembers().map(toMember)
-  wire.writeMemberListResponse(w, { header: undefined, members })
-  call.respond(w)
 }
 
 interface ChangeMethod<Request> {
