@@ -6,7 +6,7 @@ import { Access } from '../../member/src/store/node/auth/access.ts'
 import { ManualTimers } from './manual-timers.ts'
 
 export function openAccess(store = new Store()): Access {
-  const state = { auth: new AuthStore(), store, level: 0 }
+  const state = { auth: new AuthStore(), store, level: 0, appliedIndex: 0 }
   return new Access({
     stateMachine: () => state,
     requests: { confirm: refuse, propose: refuse },

@@ -62,6 +62,7 @@ export interface Request {
     | { readonly type: 'increment'; readonly value: IncrementRequest }
     | { readonly type: 'expire'; readonly value: Expire }
     | { readonly type: 'batch'; readonly value: Batch }
+    | { readonly type: 'tokens'; readonly value: TokenUpdate }
     | undefined
   /** Left out until the cluster has had a user or a role. */
   readonly caller: Principal | undefined
@@ -228,6 +229,13 @@ export function writeRequest(w: Writer, m: Request): void {
       w.end(mark)
       break
     }
+    case 'tokens': {
+      w.uint32(210)
+      const mark = w.begin()
+      writeTokenUpdate(w, m.op.value)
+      w.end(mark)
+      break
+    }
     default:
   }
   if (m.caller !== undefined) {
@@ -375,6 +383,12 @@ export function readRequest(r: Reader): Request {
       case 194: {
         const outerEnd = r.enter()
         op = { type: 'batch', value: readBatch(r) }
+        r.leave(outerEnd)
+        break
+      }
+      case 210: {
+        const outerEnd = r.enter()
+        op = { type: 'tokens', value: readTokenUpdate(r) }
         r.leave(outerEnd)
         break
       }
@@ -1369,11 +1383,16 @@ export const AuthChangeAction = {
   REVOKE_PERMISSION: 10,
 } as const
 
-/** Announces a simple token of the caller to all members. It changes no replicated state. */
+/** Announces a simple token of the caller to all members. From level 5 on, the state keeps it. */
 export interface Login {
   /** SHA-256 of the token's letters. */
   readonly digest: Uint8Array
   readonly ttlSeconds: number
+  /**
+   * If this is not 0, the entry repeats the login at this index, which was made below level 5. This
+   * needs level 5.
+   */
+  readonly tokenIndex: number
 }
 
 export function writeLogin(w: Writer, m: Login): void {
@@ -1385,11 +1404,16 @@ export function writeLogin(w: Writer, m: Login): void {
     w.byte(16)
     w.safeUint(m.ttlSeconds)
   }
+  if (m.tokenIndex !== 0) {
+    w.byte(24)
+    w.safeUint(m.tokenIndex)
+  }
 }
 
 export function readLogin(r: Reader): Login {
   let digest: Uint8Array = EMPTY_BYTES
   let ttlSeconds = 0
+  let tokenIndex = 0
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 10:
@@ -1398,11 +1422,14 @@ export function readLogin(r: Reader): Login {
       case 16:
         ttlSeconds = r.safeUint()
         break
+      case 24:
+        tokenIndex = r.safeUint()
+        break
       default:
         r.skip(tag)
     }
   }
-  return { digest, ttlSeconds }
+  return { digest, ttlSeconds, tokenIndex }
 }
 
 export function encodeLogin(m: Login): Uint8Array {
@@ -1413,4 +1440,67 @@ export function encodeLogin(m: Login): Uint8Array {
 
 export function decodeLogin(bytes: Uint8Array): Login {
   return readLogin(new Reader(bytes))
+}
+
+/** Names simple tokens by the indexes of their logins. Unknown ones are skipped. */
+export interface TokenUpdate {
+  /** The proposer's clients have used these. */
+  readonly renewed: readonly number[]
+  /** The leader ends these. */
+  readonly expired: readonly number[]
+}
+
+export function writeTokenUpdate(w: Writer, m: TokenUpdate): void {
+  if (m.renewed.length > 0) {
+    w.byte(10)
+    const mark = w.begin()
+    for (const item of m.renewed) w.safeUint(item)
+    w.end(mark)
+  }
+  if (m.expired.length > 0) {
+    w.byte(18)
+    const mark = w.begin()
+    for (const item of m.expired) w.safeUint(item)
+    w.end(mark)
+  }
+}
+
+export function readTokenUpdate(r: Reader): TokenUpdate {
+  const renewed: number[] = []
+  const expired: number[] = []
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        renewed.push(r.safeUint())
+        break
+      case 10: {
+        const outerEnd = r.enter()
+        while (r.remaining > 0) renewed.push(r.safeUint())
+        r.leave(outerEnd)
+        break
+      }
+      case 16:
+        expired.push(r.safeUint())
+        break
+      case 18: {
+        const outerEnd = r.enter()
+        while (r.remaining > 0) expired.push(r.safeUint())
+        r.leave(outerEnd)
+        break
+      }
+      default:
+        r.skip(tag)
+    }
+  }
+  return { renewed, expired }
+}
+
+export function encodeTokenUpdate(m: TokenUpdate): Uint8Array {
+  const w = new Writer()
+  writeTokenUpdate(w, m)
+  return w.finish()
+}
+
+export function decodeTokenUpdate(bytes: Uint8Array): TokenUpdate {
+  return readTokenUpdate(new Reader(bytes))
 }

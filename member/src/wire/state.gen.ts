@@ -581,6 +581,8 @@ export interface AuthState {
   /** Users and roles are in the order in which they were added. */
   readonly users: readonly User[]
   readonly roles: readonly Role[]
+  /** These need level 5. The least recently renewed comes first. */
+  readonly tokens: readonly Token[]
 }
 
 export function writeAuthState(w: Writer, m: AuthState): void {
@@ -608,6 +610,12 @@ export function writeAuthState(w: Writer, m: AuthState): void {
     writeRole(w, item)
     w.end(mark)
   }
+  for (const item of m.tokens) {
+    w.byte(50)
+    const mark = w.begin()
+    writeToken(w, item)
+    w.end(mark)
+  }
 }
 
 export function readAuthState(r: Reader): AuthState {
@@ -616,6 +624,7 @@ export function readAuthState(r: Reader): AuthState {
   let disabledRevision = 0
   const users: User[] = []
   const roles: Role[] = []
+  const tokens: Token[] = []
   for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
     switch (tag) {
       case 8:
@@ -639,11 +648,17 @@ export function readAuthState(r: Reader): AuthState {
         r.leave(outerEnd)
         break
       }
+      case 50: {
+        const outerEnd = r.enter()
+        tokens.push(readToken(r))
+        r.leave(outerEnd)
+        break
+      }
       default:
         r.skip(tag)
     }
   }
-  return { isEnabled, revision, disabledRevision, users, roles }
+  return { isEnabled, revision, disabledRevision, users, roles, tokens }
 }
 
 export function encodeAuthState(m: AuthState): Uint8Array {
@@ -654,6 +669,81 @@ export function encodeAuthState(m: AuthState): Uint8Array {
 
 export function decodeAuthState(bytes: Uint8Array): AuthState {
   return readAuthState(new Reader(bytes))
+}
+
+export interface Token {
+  /** The log index of the login. */
+  readonly index: number
+  /** SHA-256 of the token's letters, in base64. */
+  readonly digest: string
+  /** A position in `users`, because a name may be long. */
+  readonly user: number
+  /** The auth revision at which the password was checked. */
+  readonly revision: number
+  readonly ttlSeconds: number
+}
+
+export function writeToken(w: Writer, m: Token): void {
+  if (m.index !== 0) {
+    w.byte(8)
+    w.safeUint(m.index)
+  }
+  if (m.digest !== '') {
+    w.byte(18)
+    w.string(m.digest)
+  }
+  if (m.user !== 0) {
+    w.byte(24)
+    w.uint32(m.user)
+  }
+  if (m.revision !== 0) {
+    w.byte(32)
+    w.safeUint(m.revision)
+  }
+  if (m.ttlSeconds !== 0) {
+    w.byte(40)
+    w.safeUint(m.ttlSeconds)
+  }
+}
+
+export function readToken(r: Reader): Token {
+  let index = 0
+  let digest = ''
+  let user = 0
+  let revision = 0
+  let ttlSeconds = 0
+  for (let tag = r.tag(); tag !== 0; tag = r.tag()) {
+    switch (tag) {
+      case 8:
+        index = r.safeUint()
+        break
+      case 18:
+        digest = r.string()
+        break
+      case 24:
+        user = r.uint32()
+        break
+      case 32:
+        revision = r.safeUint()
+        break
+      case 40:
+        ttlSeconds = r.safeUint()
+        break
+      default:
+        r.skip(tag)
+    }
+  }
+  return { index, digest, user, revision, ttlSeconds }
+}
+
+export function encodeToken(m: Token): Uint8Array {
+  const w = new Writer()
+  writeToken(w, m)
+  return w.finish()
+}
+
+export function decodeToken(bytes: Uint8Array): Token {
+  return readToken(new Reader(bytes))
 }
 
 export interface User {

@@ -45,19 +45,19 @@ onLoneServer(
   (server) => {
     const anonymous = (): Login => connect(`http://127.0.0.1:${server.ports[0]}`)
 
-    test('a restart keeps users, permissions and the auth revision, and forgets simple tokens', async () => {
+    test('a restart keeps users, permissions, the auth revision and, unlike in etcd, simple tokens', async () => {
       await anonymous().addUser('app', [['READ', 'a']])
       const root = await anonymous().asRoot()
       const { authRevision } = await root.ask('Auth/AuthStatus')
       await server.restart()
       const again = anonymous()
       expect(await again.ask('Auth/AuthStatus')).toMatchObject({ enabled: true, authRevision })
+      // etcd may apply the last logins again after a crash.
+      const allowed = server.isEtcd ? [BAD_TOKEN, ACCEPTED] : [ACCEPTED]
+      expect(allowed).toContain(await root.at(again).try(...READ))
       const app = await again.logIn('app')
       expect(await app.try(...READ)).toBe(ACCEPTED)
       expect(await app.try('KV/Put', { key: 'a' })).toBe(DENIED)
-      // etcd may apply the last logins again after a crash.
-      const allowed = server.isEtcd ? [BAD_TOKEN, ACCEPTED] : [BAD_TOKEN]
-      expect(allowed).toContain(await root.at(again).try(...READ))
     })
 
     const answerTo = async (path: string, protocols: string[]): Promise<string> => {
@@ -82,6 +82,10 @@ onLoneServer(
 
     test('a simple token lasts while it is used, and expires when it is not', async () => {
       const idle = await anonymous().asRoot()
+      const watching = await idle.asRoot()
+      const watch = watching.open('Watch/Watch')
+      watch.send({ create_request: { key: 'a' } })
+      await watch.next()
       let [usedAtMs, used] = [performance.now(), await idle.asRoot()]
       // etcd looks for expired tokens once a second.
       const untilMs = performance.now() + (TTL_SECONDS + 2) * 1000
@@ -97,6 +101,8 @@ onLoneServer(
       await expect.poll(use, { interval: 100 }).toBeGreaterThan(untilMs)
       expect(endings).not.toContain(BAD_TOKEN)
       expect(await idle.try(...READ)).toBe(BAD_TOKEN)
+      // In etcd, an open watch does not count as use.
+      expect(await watching.try(...READ)).toBe(server.isEtcd ? BAD_TOKEN : ACCEPTED)
     })
   },
 )

@@ -126,7 +126,7 @@ class WaitingCall implements CallHandler {
     try {
       if (verification instanceof Promise) call.verifiedToken = await verification
       const isRefused = new CallPermissions(call, member).refusalOfMethod() !== undefined
-      if (isRefused) await member.access.catchUp()
+      if (isRefused) await member.access.catchUp(credentialsOf(call))
       if (this.#isOver) return
       const permissions = new CallPermissions(call, member)
       const refusal = permissions.refusalOfMethod()

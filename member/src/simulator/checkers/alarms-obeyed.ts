@@ -31,6 +31,7 @@ const FORBIDDEN_UNDER: Readonly<Record<string, Alarms>> = {
   alarm: [],
   auth: [],
   login: [],
+  tokens: [],
 } satisfies Record<RequestBody['type'], Alarms>
 
 export class AlarmsObeyed implements Checker {

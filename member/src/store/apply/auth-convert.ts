@@ -1,6 +1,7 @@
 // Converts callers, auth changes and the auth state to and from their messages in the log and in
 // snapshots.
 
+import { Buffer } from 'node:buffer'
 import { EMPTY_BYTES } from '../../../../lib/bytes.ts'
 import {
   type AuthChange,
@@ -8,10 +9,12 @@ import {
   type Principal,
   type Permission,
   PERMISSION_TYPES,
+  type Token,
 } from '../auth/auth-store.ts'
 import type * as etcd from '../../wire/auth.gen.ts'
 import type * as wire from '../../wire/request.gen.ts'
 import type * as stored from '../../wire/state.gen.ts'
+import type { Login } from './operations.ts'
 
 /** The actions are in the order of their numbers in request.proto. */
 const ACTIONS = [
@@ -30,6 +33,14 @@ const ACTIONS = [
 
 export function fromCaller({ user, revision, isPinned, isOwn }: Principal): wire.Principal {
   return { user, revision, isPinned: isPinned === true, isOwn: isOwn === true }
+}
+
+/** Returns the token of the login in the entry at `entryIndex`. */
+export function tokenOf(login: Login, { user, revision }: Principal, entryIndex: number): Token {
+  const index = login.tokenIndex || entryIndex
+  const digest = Buffer.from(login.digest).toString('base64')
+  const caller = { user, revision, tokenIndex: index }
+  return { index, digest, caller, ttlSeconds: login.ttlSeconds }
 }
 
 export function fromPermission({ type, key, rangeEnd }: Permission): etcd.Permission {
@@ -88,12 +99,17 @@ export function fromAuthState(state: AuthState): stored.AuthState {
     name,
     permissions: permissions.map(fromPermission),
   }))
-  return { ...state, roles }
+  const positions = new Map(state.users.map(({ name }, position) => [name, position]))
+  const tokens = (state.tokens ?? []).map(({ index, digest, caller, ttlSeconds }) => {
+    const { user, revision } = caller
+    return { index, digest, user: positions.get(user)!, revision, ttlSeconds }
+  })
+  return { ...state, roles, tokens }
 }
 
 /**
  * Copies the bytes, because they are views into the whole header of a snapshot. A permission of an
- * unknown type grants nothing.
+ * unknown type grants nothing, and neither does the token of an unknown user.
  */
 export function toAuthState(state: stored.AuthState): AuthState {
   const users = state.users.map((user) => ({
@@ -107,5 +123,9 @@ export function toAuthState(state: stored.AuthState): AuthState {
       return toPermission(copy) ?? []
     }),
   }))
-  return { ...state, users, roles }
+  const tokens = state.tokens.map(({ index, digest, user, revision, ttlSeconds }) => {
+    const caller = { user: users[user]?.name ?? '', revision, tokenIndex: index }
+    return { index, digest, caller, ttlSeconds }
+  })
+  return { ...state, users, roles, tokens }
 }

@@ -15,7 +15,7 @@ import { COMPACT_ROLE_LEVEL, type Need, operationOf } from './operations.ts'
 import type { RequestBody } from './request.ts'
 
 export interface AuthorizationState {
-  readonly auth: Omit<AuthStore, 'apply'>
+  readonly auth: Omit<AuthStore, 'apply' | 'addToken' | 'updateTokens'>
   readonly store: Pick<Store, 'areLeasedKeysCovered'>
   readonly level: number
 }

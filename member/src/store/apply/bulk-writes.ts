@@ -39,6 +39,7 @@ export function isBulk(
     case 'alarm':
     case 'auth':
     case 'login':
+    case 'tokens':
       return false
     case 'txn':
       return store.isCostlyTxn(request)

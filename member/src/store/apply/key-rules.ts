@@ -57,6 +57,7 @@ const KEY_RULES: {
   alarm: WRITES_NO_KEY,
   auth: WRITES_NO_KEY,
   login: WRITES_NO_KEY,
+  tokens: WRITES_NO_KEY,
 }
 
 function rulesOf(body: RequestBody): KeyRules<RequestBody> {

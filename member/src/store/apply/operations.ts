@@ -25,6 +25,8 @@ export const DEADLINE_LEVEL = 3
 export const BATCH_LEVEL = 4
 /** From this level on, the role `raftbase-compact` allows compactions. */
 export const COMPACT_ROLE_LEVEL = 5
+/** From this level on, simple tokens are replicated state. */
+export const TOKEN_LEVEL = 5
 
 /** A lease counts as this many bytes against the quota. */
 export const LEASE_COST_BYTES = 64
@@ -64,6 +66,14 @@ export interface LeaseRevoke {
 export interface Login {
   readonly digest: Uint8Array
   readonly ttlSeconds: number
+  /** Unless it is 0, the entry repeats the login at this index, which was made below level 5. */
+  readonly tokenIndex?: number
+}
+
+/** The indexes of the simple tokens that were used, and of those that end. */
+export interface TokenUpdate {
+  readonly renewed: readonly number[]
+  readonly expired: readonly number[]
 }
 
 /** A request with a fence is refused unless this key exists with this create revision. */
@@ -133,6 +143,7 @@ export type RequestBody =
   | ({ readonly type: 'alarm' } & AlarmChange)
   | { readonly type: 'auth'; readonly change: AuthChange }
   | ({ readonly type: 'login' } & Login)
+  | ({ readonly type: 'tokens' } & TokenUpdate)
 
 /** The operations that name keys. A batch can carry only these. */
 export type KeyOperation = Extract<RequestBody, { readonly key: Uint8Array } | TxnBody>
@@ -256,7 +267,18 @@ const OPERATIONS: {
     need: ({ action }) => (action === 'refuseWrite' ? USER : ROOT),
   },
   auth: { level: () => AUTH_LEVEL, whenCorrupt: 'applied', costBytes: () => 0, need: () => ROOT },
-  login: { level: () => AUTH_LEVEL, whenCorrupt: 'applied', costBytes: () => 0, need: () => USER },
+  login: {
+    level: ({ tokenIndex = 0 }) => (tokenIndex === 0 ? AUTH_LEVEL : TOKEN_LEVEL),
+    whenCorrupt: 'applied',
+    costBytes: () => 0,
+    need: () => USER,
+  },
+  tokens: {
+    level: () => TOKEN_LEVEL,
+    whenCorrupt: 'applied',
+    costBytes: () => 0,
+    need: () => ROOT,
+  },
 }
 
 export function operationOf(body: RequestBody): Operation<RequestBody> {

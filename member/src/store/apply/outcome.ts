@@ -1,11 +1,10 @@
 // The outcome of applying a request, which is the same on all members.
 
-import type { AuthRefusal, Principal } from '../auth/auth-store.ts'
+import type { AuthRefusal, Principal, Token } from '../auth/auth-store.ts'
 import type { LeaseGrant } from '../lease/lessor.ts'
 import type { DeleteResult, PutResult, RefusalReason, TxnResult } from '../mvcc/store.ts'
 import type { ConfState } from '../../wire/raft-types.ts'
 import type { RaisedAlarm } from './alarms.ts'
-import type { Login } from './request.ts'
 
 export type ApplyRefusal =
   | RefusalReason
@@ -104,8 +103,8 @@ export type ApplyOutcome =
   | { readonly type: 'alarm'; readonly alarms: readonly RaisedAlarm[] }
   /** A user or role has changed, or authentication was turned on or off. */
   | { readonly type: 'auth' }
-  /** The outcome includes the log position of the login's entry. */
-  | ({ readonly type: 'login'; readonly caller: Principal } & Login & LogPosition)
+  | LoginOutcome
+  | { readonly type: 'tokens'; readonly renewed: readonly Token[] }
   /** Nothing has changed. The revisions are the store's at that time. */
   | {
       readonly type: 'refused'
@@ -113,6 +112,16 @@ export type ApplyOutcome =
       readonly revision: number
       readonly compactRevision: number
     }
+
+export interface LoginOutcome {
+  readonly type: 'login'
+  readonly token: Token
+  /** If this is false, the token is not part of the state, and each member must remember it. */
+  readonly isReplicated: boolean
+  /** The term and the cluster time of the login's entry. */
+  readonly term: number
+  readonly timeMs: number
+}
 
 export interface ApplyResult {
   /** The process that waits for the result, if it is still running. */

@@ -54,6 +54,7 @@ export {
   levelOf,
   RAISE_LEVEL,
   requestCost,
+  TOKEN_LEVEL,
   TRIM_LEVEL,
 } from './operations.ts'
 export type {
@@ -369,7 +370,9 @@ function toWire(body: RequestBody): wire.Request['op'] {
     case 'auth':
       return { type: 'auth', value: fromAuthChange(body.change) }
     case 'login':
-      return { type: 'login', value: body }
+      return { type: 'login', value: { ...body, tokenIndex: body.tokenIndex ?? 0 } }
+    case 'tokens':
+      return { type: 'tokens', value: body }
     case 'memberAttributes':
       return { type: 'memberAttributes', value: body }
     default:
@@ -415,6 +418,8 @@ function fromWire(op: NonNullable<wire.Request['op']>): RequestBody | undefined 
     }
     case 'login':
       return { type: 'login', ...op.value }
+    case 'tokens':
+      return { type: 'tokens', ...op.value }
     case 'memberAttributes':
       return { type: 'memberAttributes', ...toMemberRecord(op.value) }
     default:

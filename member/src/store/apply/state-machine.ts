@@ -12,6 +12,7 @@ import type { LeaseGrant } from '../lease/lessor.ts'
 import { type Refusal, type Slices, Store, type StoreWrite, validateTxn } from '../mvcc/store.ts'
 import type { ConfState, MemberId } from '../../wire/raft-types.ts'
 import { type AlarmChange, Alarms, type RaisedAlarm } from './alarms.ts'
+import { tokenOf } from './auth-convert.ts'
 import { type BulkRequest, type BulkWrite, executeInSlices } from './bulk-writes.ts'
 import { ClientSessions } from './client-sessions.ts'
 import { expire, increment, touch } from './deadlines.ts'
@@ -31,10 +32,12 @@ import {
   type FinalizeRequest,
   INVALID_DOWNGRADE,
   LEASE_LEVEL,
+  type Login,
   type MemberRecord,
   RAISED_REVISION_MAX,
   type RequestBody,
   TIME_LEVEL,
+  TOKEN_LEVEL,
   requestIn,
   type ConfChangeContext,
   decodeConfChangeContext,
@@ -61,6 +64,7 @@ export type {
   ApplyResult,
   BatchOutcome,
   IncrementResult,
+  LoginOutcome,
   LogPosition,
   TouchResult,
 } from './outcome.ts'
@@ -600,8 +604,9 @@ export class StateMachine {
         return refusal === undefined ? { type: 'auth' } : this.#refused(refusal)
       }
       case 'login':
-        if (!this.#auth.isEnabled || caller === undefined) return this.#refused('authNotEnabled')
-        return { ...request, caller, index: this.#appliedIndex, term: this.#appliedTerm }
+        return this.#logIn(request, caller, timeMs)
+      case 'tokens':
+        return { type: 'tokens', renewed: this.#auth.updateTokens(request) }
       case 'leaseGrant':
         return this.#grantLease(request, caller)
       case 'leaseRevoke': {
@@ -612,6 +617,14 @@ export class StateMachine {
       default:
         return unreachable(request)
     }
+  }
+
+  #logIn(login: Login, caller: DecodedRequest['caller'], timeMs: number): ApplyOutcome {
+    if (!this.#auth.isEnabled || caller === undefined) return this.#refused('authNotEnabled')
+    const token = tokenOf(login, caller, this.#appliedIndex)
+    const isReplicated = this.#level >= TOKEN_LEVEL
+    if (isReplicated) this.#auth.addToken(token)
+    return { type: 'login', token, isReplicated, term: this.#appliedTerm, timeMs }
   }
 
   #changeAlarm({ action, memberId, alarm }: AlarmChange): ApplyOutcome {

@@ -1,6 +1,6 @@
-// The users and roles of a cluster, and each user's permissions. They are part of the replicated
-// state, so this module does no I/O, and a change is applied completely or refused. Passwords
-// arrive as hashes, and store/node/auth/ handles tokens.
+// The users and roles of a cluster, and each user's permissions and tokens. They are part of the
+// replicated state, so this module does no I/O, and a change is applied completely or refused.
+// Passwords and tokens arrive as hashes, and store/node/auth/ decides when a token expires.
 
 import { Buffer } from 'node:buffer'
 import { unreachable } from '../../../../lib/assert.ts'
@@ -16,13 +16,16 @@ import {
   type Role,
   type RoleChange,
   ROOT_NAME,
+  type Token,
   type User,
   type UserChange,
 } from './records.ts'
+import { TokenTable } from './token-table.ts'
 
 export { isValidRange, type KeyRange, type Permission, PERMISSION_TYPES } from './permissions.ts'
-export type { AuthChange, AuthRefusal, AuthState, Principal } from './records.ts'
+export type { AuthChange, AuthRefusal, AuthState, Principal, Token } from './records.ts'
 export { COMPACT_ROLE, ROOT_NAME } from './records.ts'
+export { TOKENS_MAX, TokenTable } from './token-table.ts'
 
 /** The limit for all users and roles together, because every snapshot has them in its header. */
 export const AUTH_BYTES_MAX = 8 * 1024 * 1024
@@ -50,6 +53,7 @@ export class AuthStore {
   readonly #roles = new Map<string, Role>()
   /** The permissions by a user's list of roles. They are computed on first use after a change. */
   readonly #permissionCache = new Map<readonly string[], UserPermissions>()
+  #tokens = new TokenTable()
   #isEnabled: boolean
   #revision: number
   #disabledRevision: number
@@ -61,6 +65,7 @@ export class AuthStore {
     this.#disabledRevision = state?.disabledRevision ?? 0
     for (const user of state?.users ?? []) this.#put(this.#users, user)
     for (const role of state?.roles ?? []) this.#put(this.#roles, role)
+    for (const token of state?.tokens ?? []) this.addToken(token)
   }
 
   get isEnabled(): boolean {
@@ -85,6 +90,11 @@ export class AuthStore {
     return this.#roles
   }
 
+  /** The simple tokens. There are none below feature level 5. */
+  get tokens(): Pick<TokenTable, 'size' | 'get' | 'values'> {
+    return this.#tokens
+  }
+
   /** A copy that later changes do not affect, or undefined if nothing was ever changed. */
   get state(): AuthState | undefined {
     if (!this.isUsed) return undefined
@@ -94,6 +104,7 @@ export class AuthStore {
       disabledRevision: this.#disabledRevision,
       users: [...this.#users.values()],
       roles: [...this.#roles.values()],
+      tokens: [...this.#tokens.values()],
     }
   }
 
@@ -122,9 +133,26 @@ export class AuthStore {
    * `level` is the cluster's feature level.
    */
   apply(change: AuthChange, level = 0): AuthRefusal | undefined {
-    if ('user' in change) return this.#changeUser(change, level)
+    if ('user' in change) {
+      const refusal = this.#changeUser(change, level)
+      const endsLogins = change.action === 'deleteUser' || change.action === 'changePassword'
+      if (endsLogins && refusal === undefined) this.#tokens.deleteOf(change.user)
+      return refusal
+    }
     if ('role' in change) return this.#changeRole(change)
     return change.action === 'enable' ? this.#enable() : this.#disable()
+  }
+
+  addToken(token: Token): void {
+    if (this.#users.has(token.caller.user)) this.#tokens.put(token)
+  }
+
+  /** Takes the indexes of tokens, skips unknown ones, and returns the tokens that it has renewed. */
+  updateTokens(update: Readonly<Record<'renewed' | 'expired', readonly number[]>>): Token[] {
+    for (const index of update.expired) this.#tokens.delete(index)
+    const renewed = update.renewed.flatMap((index) => this.#tokens.get(index) ?? [])
+    for (const token of renewed) this.#tokens.put(token)
+    return renewed
   }
 
   #enable(): AuthRefusal | undefined {
@@ -138,6 +166,7 @@ export class AuthStore {
   #disable(): undefined {
     if (!this.#isEnabled) return
     this.#isEnabled = false
+    this.#tokens = new TokenTable()
     this.#changed()
     this.#disabledRevision = this.#revision
   }

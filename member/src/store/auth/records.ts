@@ -39,6 +39,16 @@ export interface Role {
   readonly permissions: readonly Permission[]
 }
 
+/** A simple token, without its secret letters. */
+export interface Token {
+  /** The log index of the login. */
+  readonly index: number
+  /** SHA-256 of the letters, in base64. */
+  readonly digest: string
+  readonly caller: Principal
+  readonly ttlSeconds: number
+}
+
 export interface AuthState {
   readonly isEnabled: boolean
   readonly revision: number
@@ -49,6 +59,8 @@ export interface AuthState {
    */
   readonly users: readonly User[]
   readonly roles: readonly Role[]
+  /** The least recently renewed comes first. Each belongs to one of `users`. */
+  readonly tokens?: readonly Token[]
 }
 
 /** The identity that makes a request. */
@@ -62,6 +74,8 @@ export interface Principal {
   readonly isPinned?: boolean
   /** True if the caller is the member itself, which may do anything. */
   readonly isOwn?: boolean
+  /** The index of the simple token that the caller presented. It is not logged. */
+  readonly tokenIndex?: number
 }
 
 export type UserChange =

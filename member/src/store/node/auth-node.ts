@@ -37,7 +37,8 @@ export interface AuthNode {
   readonly revision: number
   /**
    * Returns the caller, or undefined while authentication is off. It needs no majority, but catches
-   * up with the leader before it rejects with UNAUTHENTICATED or PERMISSION_DENIED.
+   * up with the leader before it rejects with UNAUTHENTICATED or PERMISSION_DENIED. If it cannot,
+   * and the token is newer than its state, it rejects with NO_LEADER.
    */
   admit(credentials: Credentials, need: Need): Promise<Principal | undefined>
   /** Works like `admit` and writes nothing to the log. Also rejects with OVERLOADED and TIMEOUT. */
@@ -53,8 +54,9 @@ export interface AuthNode {
   /**
    * Calls `listener` after each change of users, roles or `isEnabled`, before watchers are notified
    * of any later write. Returns a function that unsubscribes. The listener must not throw.
+   * Until then, the token of the caller that `callerOf` returns counts as used.
    */
-  onChange(listener: () => void): () => void
+  onChange(listener: () => void, callerOf?: () => Principal | undefined): () => void
 }
 
 /**

@@ -6,6 +6,7 @@ import { OWN_WORK } from './auth-node.ts'
 import type { MemberId } from '../../wire/raft-types.ts'
 import { type InitialState, RawNode } from '../raft/raw-node.ts'
 import { Access } from './auth/access.ts'
+import { TokenKeeper } from './auth/token-keeper.ts'
 import type { Applier } from './loop/applier.ts'
 import { AutoCompactor } from './cluster/auto-compactor.ts'
 import { ClusterChanges, type ClusterChangesOptions } from './cluster/cluster-changes.ts'
@@ -149,6 +150,15 @@ export function createAccess(
     isNewcomer: () => initialMembers.length === 0 && !isKnown(stateMachine()),
     start: { index, term: driver.raft.termAt(index) ?? 0 },
   })
+}
+
+export function createTokenKeeper(
+  { logins, settings, log }: MemberOptions,
+  { stateMachine, driver, requests }: Core,
+  access: Access,
+): TokenKeeper {
+  const ttlSeconds = logins?.tokenTtlSeconds ?? Infinity
+  return new TokenKeeper({ stateMachine, driver, requests, access, ttlSeconds, settings, log })
 }
 
 /** Creates the checks that sit between the transport and the core. */

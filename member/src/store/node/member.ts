@@ -8,6 +8,7 @@ import { ROOT } from './auth-node.ts'
 import type { HardState, MemberId, SoftState, Term } from '../../wire/raft-types.ts'
 import type { InitialState } from '../raft/raw-node.ts'
 import type { Access } from './auth/access.ts'
+import type { TokenKeeper } from './auth/token-keeper.ts'
 import { Applier } from './loop/applier.ts'
 import type { AutoCompactor } from './cluster/auto-compactor.ts'
 import type { ClusterChanges } from './cluster/cluster-changes.ts'
@@ -18,6 +19,7 @@ import {
   createTicker,
   createDriver,
   createAccess,
+  createTokenKeeper,
   createGate,
   createSnapshotter,
   createPublisher,
@@ -95,7 +97,7 @@ export class Member implements MemberView, ServingMember {
    * This omits the initial state and entries, which must be freed once they are replaced or
    * dropped.
    */
-  readonly #recovered: Omit<Recovered, 'stateMachine' | 'raftInitial'>
+  readonly #recovered: Omit<Recovered, 'stateMachine' | 'raftInitial' | 'replayedLogins'>
   readonly #queues: Queues
   /** The entry point for clients' writes and reads. */
   readonly requests: Requests
@@ -103,6 +105,7 @@ export class Member implements MemberView, ServingMember {
   readonly watching: Watching
   readonly leases: Leases
   readonly firstLevel: FirstLevel
+  readonly #tokenKeeper: TokenKeeper
   readonly #applier: Applier
   readonly #ticker: Ticker
   readonly #driver: Driver
@@ -137,7 +140,7 @@ export class Member implements MemberView, ServingMember {
   private constructor(options: MemberOptions, recovered: Recovered) {
     const { origin, settings, transport, clock, log, metrics } = options
     this.#options = options
-    const { stateMachine, raftInitial, ...kept } = recovered
+    const { stateMachine, raftInitial, replayedLogins, ...kept } = recovered
     this.#recovered = kept
     this.#queues = createQueues(options, () => this.#expirer.delaysReads())
     const { proposals, reads } = this.#queues
@@ -173,6 +176,8 @@ export class Member implements MemberView, ServingMember {
     this.requests = createRequests(options, loop)
     const core = { ...loop, requests: this.requests }
     this.access = createAccess(options, core)
+    for (const login of replayedLogins) this.access.applied(login)
+    this.#tokenKeeper = createTokenKeeper(options, core, this.access)
     const { lostDiskDetector, gate } = createGate(options, recovered, core)
     this.lostDiskDetector = lostDiskDetector
     this.#gate = gate
@@ -497,6 +502,7 @@ export class Member implements MemberView, ServingMember {
   #onTick(nowMs: number, lateMs: number): void {
     this.#options.metrics?.ticked(lateMs)
     this.paceWatch.tick(nowMs, lateMs)
+    this.#tokenKeeper.tick(nowMs)
     this.leases.wake()
   }
 
@@ -522,6 +528,7 @@ export class Member implements MemberView, ServingMember {
 
   #onOutcome(outcome: ApplyOutcome): void {
     this.access.applied(outcome)
+    this.#tokenKeeper.applied(outcome)
     this.requests.storedShares.applied(outcome)
     if (outcome.type === 'memberAttributes') setPeers(this.#options, this.stateMachine)
     if (outcome.type === 'alarm' || outcome.type === 'memberAttributes') this.#changed()
@@ -533,6 +540,7 @@ export class Member implements MemberView, ServingMember {
 
   #onInstalled(): void {
     this.access.changed()
+    this.#tokenKeeper.installed()
     this.requests.storedShares.installed()
     this.watching.installed(this.stateMachine.store)
     this.firstLevel.changed()

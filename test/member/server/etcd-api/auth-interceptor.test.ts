@@ -31,7 +31,7 @@ function scene({ hasJwt = false } = {}) {
     return read.promise
   }
   const access = new Access({
-    stateMachine: () => ({ auth, store: new Store(), level: 0 }),
+    stateMachine: () => ({ auth, store: new Store(), level: 0, appliedIndex: 0 }),
     requests: { confirm, propose: () => Promise.reject(new Error('nothing is proposed')) },
     hasLeader: () => true,
     clock,

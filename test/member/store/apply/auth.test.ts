@@ -11,6 +11,7 @@ import {
   type Principal,
 } from '../../../../member/src/store/auth/auth-store.ts'
 import { OWN_WORK } from '../../../../member/src/store/node/auth-node.ts'
+import { hashState } from '../../../../member/src/store/node/state-check/state-hash.ts'
 import type { MemberId } from '../../../../member/src/wire/raft-types.ts'
 
 const ID = '0000000000000001' as MemberId
@@ -77,6 +78,58 @@ test.each<[string, readonly AuthChange[]]>([
     'oldRevision',
     'oldRevision',
   ])
+})
+
+const LOGIN = { type: 'login', digest: new Uint8Array(32).fill(7), ttlSeconds: 1 } as const
+
+/** Returns a state at level 5 with the tokens of `app`, `root` and `app`, and their indexes. */
+function withTokens(): { readonly machine: StateMachine; readonly indexes: readonly number[] } {
+  const { machine, app } = enabled()
+  apply(machine, { type: 'memberAttributes', ...MEMBER, level: 5 })
+  apply(machine, { type: 'finalize', level: 5, epoch: undefined }, ROOT)
+  const indexes = ['app', 'root', 'app'].map((user) => {
+    apply(machine, LOGIN, { ...app, user })
+    return machine.appliedIndex
+  })
+  return { machine, indexes }
+}
+
+test.each<[AuthChange, string[]]>([
+  [{ action: 'changePassword', user: 'app', ...PASSWORD }, ['root']],
+  [{ action: 'deleteUser', user: 'app' }, ['root']],
+  [{ action: 'disable' }, []],
+  [{ action: 'deleteUser', user: 'root' }, ['app', 'root', 'app']],
+  [{ action: 'addUser', user: 'other', ...PASSWORD }, ['app', 'root', 'app']],
+  [{ action: 'revokeRole', user: 'app', role: 'app' }, ['app', 'root', 'app']],
+])('a change ends only the tokens that it concerns (X11): $0.action', (one, left) => {
+  const { machine } = withTokens()
+  change(machine, one)
+  expect(Array.from(machine.auth.tokens.values(), ({ caller }) => caller.user)).toEqual(left)
+})
+
+function stateHashOf(state: StateMachine): string {
+  const slices = hashState(state)
+  let step = slices.next()
+  while (step.done !== true) step = slices.next()
+  return step.value
+}
+
+test('tokens are part of the hashes, and a snapshot and a restored cluster keep them in order', () => {
+  const { machine, indexes } = withTokens()
+  const [first, second, third] = indexes as [number, number, number]
+  const other = withTokens().machine
+  apply(machine, { type: 'tokens', renewed: [first, 999], expired: [third, 999] }, OWN_WORK)
+  apply(other, { type: 'tokens', renewed: [], expired: [third] }, OWN_WORK)
+  expect(machine.hash()).not.toBe(other.hash())
+  expect(stateHashOf(machine)).not.toBe(stateHashOf(other))
+  const tokens = [...machine.auth.tokens.values()]
+  expect(tokens.map(({ index }) => index)).toEqual([second, first])
+  const restorer = new StateMachineRestorer()
+  for (const chunk of machine.capture().chunks()) restorer.addChunk(chunk)
+  const restored = restorer.finish()
+  expect(stateHashOf(restored)).toBe(stateHashOf(machine))
+  const cluster = restored.forNewCluster({ ...CLUSTER, raiseRevisionBy: 0, compacts: false })
+  expect([...cluster.auth.tokens.values()]).toEqual(tokens)
 })
 
 test('a trim needs feature level 2, and permission to write its whole prefix', () => {

@@ -71,7 +71,11 @@ const RELEASED: {
     [{ ...ALARM, action: 'refuseWrite' }, 1, ['NOSPACE'], 'user'],
   ],
   auth: [[{ change: { action: 'addRole', role: 'new' } }, 1, [], 'root']],
-  login: [[{ digest: new Uint8Array(32), ttlSeconds: 5 }, 1, [], 'user']],
+  login: [
+    [{ digest: new Uint8Array(32), ttlSeconds: 5 }, 1, [], 'user'],
+    [{ digest: new Uint8Array(32), ttlSeconds: 5, tokenIndex: 1 }, 5, [], 'user'],
+  ],
+  tokens: [[{ renewed: [1], expired: [2] }, 5, [], 'root']],
   raiseRevision: [[{ revision: 9 }, 1, CORRUPT, 'root']],
   trimHistory: [[{ prefix: key, revision: 1 }, 2, CORRUPT, 'writer']],
 }

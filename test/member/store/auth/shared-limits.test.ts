@@ -15,11 +15,7 @@ import type { Call } from '../../../../member/src/net/grpc/connection.ts'
 import { GzipScheduler, readerFor } from '../../../../member/src/net/grpc/gzip-reader.ts'
 import type { Slices } from '../../../../member/src/store/mvcc/store.ts'
 import { type AuthNode, OWN_WORK } from '../../../../member/src/store/node/auth-node.ts'
-import {
-  digestOf,
-  SimpleTokens,
-  TOKENS_MAX,
-} from '../../../../member/src/store/node/auth/simple-tokens.ts'
+import { TOKENS_MAX, TokenTable } from '../../../../member/src/store/auth/token-table.ts'
 import { Admission } from '../../../../member/src/store/node/requests/admission.ts'
 import {
   CostlyReads,
@@ -380,12 +376,11 @@ test('a user gets half of the queue and of the running slots for expensive reads
 })
 
 test("a flood of logins evicts the user's own tokens", () => {
-  const tokens = new SimpleTokens(new ManualTimers(), { index: 0, term: 0 })
-  const letters = 'a'.repeat(16)
-  const login = { type: 'login', digest: digestOf(letters), ttlSeconds: 300, term: 1 } as const
+  const tokens = new TokenTable()
   for (let index = 1; index <= TOKENS_MAX + 1; index++) {
-    tokens.add({ ...login, index, caller: { user: index === 1 ? 'other' : 'hog', revision: 1 } })
+    const caller = { user: index === 1 ? 'other' : 'hog', revision: 1 }
+    tokens.put({ index, digest: '', ttlSeconds: 300, caller })
   }
-  const users = [1, 2, 3].map((index) => tokens.use(`${letters}.${index}`)?.user)
+  const users = [1, 2, 3].map((index) => tokens.get(index)?.caller.user)
   expect(users).toEqual(['other', undefined, 'hog'])
 })

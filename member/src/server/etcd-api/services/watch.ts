@@ -12,6 +12,7 @@ import type {
   WatchOwner,
   WatchRequest as WatchedRange,
 } from '../../../store/mvcc/store.ts'
+import type { Principal } from '../../../store/node/auth-node.ts'
 import type { ServingMember } from '../../../store/node/facade.ts'
 import {
   decodeWatchRequest,
@@ -71,6 +72,8 @@ class WatchCall implements CallHandler, LongLivedCall {
   /** True if one of those requests was a progress request. */
   #owesProgress = false
   #isOver = false
+  /** The caller of the watches, whose token stays valid while the stream is open. */
+  #caller: Principal | undefined
   readonly #unsubscribe: (() => void) | undefined
   readonly #ignoreCompactions: (() => void) | undefined
 
@@ -84,7 +87,10 @@ class WatchCall implements CallHandler, LongLivedCall {
     else if (this.#maybeHold(CALL_BYTES)) this.#member = member
     else this.#end(TOO_MANY_REQUESTS)
     if (!this.#isOver) services.longLived.add(this)
-    this.#unsubscribe = this.#member?.access.onChange(() => this.#reauthorize())
+    this.#unsubscribe = this.#member?.access.onChange(
+      () => this.#reauthorize(),
+      () => this.#caller,
+    )
     this.#ignoreCompactions = this.#member?.watching.onCompaction(() => this.#sendResumePoints())
   }
 
@@ -195,6 +201,7 @@ class WatchCall implements CallHandler, LongLivedCall {
     const w = this.responses.newResponse(this.#revision, id)
     writeFlag(w, CREATED)
     this.send(w)
+    this.#caller = permissions.caller
     const one = new ClientWatch({ call: this, member, id, request, interval, permissions })
     this.#watches.set(id, one)
     one.begin({

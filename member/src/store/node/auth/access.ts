@@ -4,7 +4,7 @@
 
 import { invariant } from '../../../../../lib/assert.ts'
 import type { Clock } from '../../../../../lib/clock.ts'
-import type { RaftbaseError } from '../../../../../lib/errors.ts'
+import { RaftbaseError } from '../../../../../lib/errors.ts'
 import {
   type ApplyOutcome,
   type AuthorizationState,
@@ -25,14 +25,14 @@ import type { VerifiedToken } from '../../../wire/verified-token.ts'
 import type { CallOptions } from '../types.ts'
 import { authError, loginIndex } from '../requests/outcomes.ts'
 import type { Requests } from '../requests/requests.ts'
-import { digestOf, SimpleTokens, TOKEN_LETTERS } from './simple-tokens.ts'
+import { digestOf, LocalTokens, parseToken, TOKEN_LETTERS } from './simple-tokens.ts'
 
 /** After this timeout, a caller is authorized against the local state as it is. */
 const CATCH_UP_MS = 2000
 const BEARER = 'Bearer '
 
 interface AccessOptions {
-  readonly stateMachine: () => AuthorizationState
+  readonly stateMachine: () => AuthorizationState & { readonly appliedIndex: number }
   readonly requests: Pick<Requests, 'confirm' | 'propose'>
   readonly hasLeader: () => boolean
   readonly clock: Clock
@@ -47,16 +47,18 @@ interface AccessOptions {
 export class Access implements AuthNode {
   /** This is a field and not a getter, because every request reads it. */
   isEnabled: boolean
+  readonly localTokens: LocalTokens
   readonly #options: AccessOptions
-  readonly #tokens: SimpleTokens
-  readonly #listeners = new Set<() => void>()
-  #catchingUp: Promise<void> = Promise.resolve()
+  /** The indexes of the replicated tokens that were presented since `takeUsedTokens`. */
+  #usedTokens = new Set<number>()
+  readonly #listeners = new Map<() => void, (() => Principal | undefined) | undefined>()
+  #catchingUp = Promise.resolve(true)
   /** The catch-up that begins when the current one has finished. */
-  #nextCatchUp: Promise<void> | undefined
+  #nextCatchUp: Promise<boolean> | undefined
 
   constructor(options: AccessOptions) {
     this.#options = options
-    this.#tokens = new SimpleTokens(options.clock, options.start)
+    this.localTokens = new LocalTokens(options.clock, options.start)
     this.isEnabled = this.#auth.isEnabled
   }
 
@@ -75,18 +77,30 @@ export class Access implements AuthNode {
   /** Called after an entry has been applied. */
   applied(outcome: ApplyOutcome): void {
     if (outcome.type === 'auth') this.changed()
-    // The token of a login from before this member joined may have expired long ago.
-    else if (outcome.type === 'login' && !this.isNewcomer) this.#tokens.add(outcome)
+    if (outcome.type !== 'login') return
+    if (outcome.isReplicated) this.localTokens.forget(outcome.token.index)
+    else this.localTokens.add(outcome, { isNewcomer: this.isNewcomer })
+  }
+
+  /** Returns the indexes of the tokens that were presented since the last call, or have a stream. */
+  takeUsedTokens(): ReadonlySet<number> {
+    const used = this.#usedTokens
+    this.#usedTokens = new Set()
+    for (const callerOf of this.#listeners.values()) {
+      const index = callerOf?.()?.tokenIndex
+      if (index !== undefined) used.add(index)
+    }
+    return used
   }
 
   /** Called when users or roles may have changed. */
   changed(): void {
     this.isEnabled = this.#auth.isEnabled
-    for (const listener of this.#listeners) listener()
+    for (const listener of this.#listeners.keys()) listener()
   }
 
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener)
+  onChange(listener: () => void, callerOf?: () => Principal | undefined): () => void {
+    this.#listeners.set(listener, callerOf)
     return () => this.#listeners.delete(listener)
   }
 
@@ -113,9 +127,7 @@ export class Access implements AuthNode {
     if (verified !== undefined && this.#options.clock.wallMs() >= verified.expiresMs) {
       return 'invalidToken'
     }
-    const caller = this.hasSignedTokens
-      ? verified?.caller
-      : this.#tokens.use(withoutBearerPrefix(token))
+    const caller = this.hasSignedTokens ? verified?.caller : this.#useSimpleToken(token)
     if (caller === undefined) return 'invalidToken'
     if (!this.#auth.isVoid(caller)) return caller
     return caller.isPinned === true ? 'oldRevision' : 'invalidToken'
@@ -142,25 +154,19 @@ export class Access implements AuthNode {
 
   /**
    * Resolves once the local state has every write that was acknowledged before the call, or after a
-   * timeout. All waiting requests share one read, so that unauthenticated clients cannot fill the
-   * read queue.
+   * timeout. In the latter case, it rejects with NO_LEADER if the token's login is newer than the
+   * local state, because such a token may be valid.
    */
-  catchUp(): Promise<void> {
-    if (!this.#options.hasLeader()) return Promise.resolve()
-    this.#nextCatchUp ??= this.#catchingUp.then(() => {
-      this.#nextCatchUp = undefined
-      this.#catchingUp = this.#options.requests
-        .confirm('linearizable', { timeoutMs: CATCH_UP_MS })
-        // Without a majority, the local state is the best that is available.
-        .catch(() => undefined)
-      return this.#catchingUp
-    })
-    return this.#nextCatchUp
+  async catchUp({ token = '' }: Credentials = {}): Promise<void> {
+    if (this.#options.hasLeader() && (await this.#confirm())) return
+    const index = parseToken(withoutBearerPrefix(token))?.index ?? 0
+    if (index <= this.#options.stateMachine().appliedIndex) return
+    throw new RaftbaseError('NO_LEADER', 'this member is behind, and cannot check the token yet')
   }
 
   async admit(credentials: Credentials, need: Need): Promise<Principal | undefined> {
     const verified = await this.verify(credentials)
-    return this.#admit(need, () => this.identify(credentials, verified))
+    return this.#admit(need, () => this.identify(credentials, verified), credentials)
   }
 
   admitByPassword(
@@ -215,16 +221,41 @@ export class Access implements AuthNode {
     return logins
   }
 
+  /** All waiting requests share one read, so that unauthenticated clients cannot fill the queue. */
+  #confirm(): Promise<boolean> {
+    this.#nextCatchUp ??= this.#catchingUp.then(() => {
+      this.#nextCatchUp = undefined
+      const read = this.#options.requests.confirm('linearizable', { timeoutMs: CATCH_UP_MS })
+      // Without a majority, the local state is the best that is available.
+      this.#catchingUp = read.then(
+        () => true,
+        () => false,
+      )
+      return this.#catchingUp
+    })
+    return this.#nextCatchUp
+  }
+
+  #useSimpleToken(text: string): Principal | undefined {
+    const presented = parseToken(withoutBearerPrefix(text))
+    if (presented === undefined) return undefined
+    const token = this.#auth.tokens.get(presented.index)
+    if (token?.digest !== presented.digest) return this.localTokens.use(presented)
+    this.#usedTokens.add(token.index)
+    return token.caller
+  }
+
   async #admit(
     need: Need,
     find: () => Principal | AuthRefusal | Promise<Principal | AuthRefusal>,
+    credentials?: Credentials,
   ): Promise<Principal | undefined> {
     for (let hasCaughtUp = false; this.isEnabled; hasCaughtUp = true) {
       const found = await find()
       const refusal = typeof found === 'string' ? found : this.refusalOf(found, need)
       if (refusal === undefined) return found as Principal
       if (hasCaughtUp) throw authError(refusal)
-      await this.catchUp()
+      await this.catchUp(credentials)
     }
     return undefined
   }

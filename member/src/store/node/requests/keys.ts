@@ -113,10 +113,11 @@ export class Keys implements KeyNode {
       throw new RaftbaseError('REVISION_COMPACTED', 'the revision has been compacted', { details })
     }
     const reader = caller && { ...caller, isPinned: false }
-    const unsubscribe = member.access.onChange(() => {
+    const reauthorize = (): void => {
       const error = member.access.errorOf(reader, needOf(prefix))
       if (error !== undefined) watch.end(error)
-    })
+    }
+    const unsubscribe = member.access.onChange(reauthorize, () => reader)
     const onOver = (): void => {
       unsubscribe()
       this.#watches.delete(watch)

@@ -155,7 +155,7 @@ export function loginIndex({ outcome }: ApplyResult): number {
   invariant(outcome.type === 'login', 'a login was answered as something else', {
     type: outcome.type,
   })
-  return outcome.index
+  return outcome.token.index
 }
 
 /** The error reveals nothing about the store. */
@@ -226,7 +226,7 @@ export function rangeResult(result: RangeResult | Refusal): RangeResult {
   return result
 }
 
-function mustBeDone(
+export function mustBeDone(
   outcome: ApplyOutcome,
 ): asserts outcome is Exclude<ApplyOutcome, { type: 'refused' }> {
   if (outcome.type === 'refused') throw refused(outcome.reason, outcome)

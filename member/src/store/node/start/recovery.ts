@@ -8,7 +8,7 @@ import { RaftbaseError } from '../../../../../lib/errors.ts'
 import type { Logger } from '../../../../../lib/telemetry/logger.ts'
 import type { Prng } from '../../../../../lib/prng.ts'
 import { INVALID_DOWNGRADE } from '../../apply/request.ts'
-import { type MemberRecord, StateMachine } from '../../apply/state-machine.ts'
+import { type LoginOutcome, type MemberRecord, StateMachine } from '../../apply/state-machine.ts'
 import { type RestorerOptions, StateMachineRestorer } from '../../apply/state-restorer.ts'
 import type { InitialState } from '../../raft/raw-node.ts'
 import type { ConfState, Index } from '../../../wire/raft-types.ts'
@@ -57,6 +57,7 @@ export interface Recovered {
   readonly beginsAt: Index
   /** The bytes of entry data after the snapshot that were applied. */
   readonly replayedBytes: number
+  readonly replayedLogins: readonly LoginOutcome[]
   readonly stateMachine: StateMachine
   readonly raftInitial: InitialState
 }
@@ -128,6 +129,7 @@ export async function recover(options: RecoverOptions): Promise<Recovered> {
     snapshotIndex,
     beginsAt: isUnused ? snapshotIndex : 0,
     replayedBytes: tail.appliedBytes,
+    replayedLogins: tail.logins,
     stateMachine,
     raftInitial,
   }

@@ -4,7 +4,8 @@
 // a start leaves no garbage in the heap for the process to hold on to.
 
 import { requestIn } from '../../apply/request.ts'
-import { isBulk, type StateMachine } from '../../apply/state-machine.ts'
+import { isBulk, type LoginOutcome, type StateMachine } from '../../apply/state-machine.ts'
+import { TOKENS_MAX } from '../../auth/auth-store.ts'
 import type { Slices } from '../../mvcc/store.ts'
 import type { InitialState } from '../../raft/raw-node.ts'
 import type { HardState, SnapshotMeta } from '../../../wire/raft-types.ts'
@@ -31,6 +32,8 @@ interface ReplayedTailOptions {
 }
 
 export class ReplayedTail {
+  /** The newest logins whose tokens the state does not keep, because they are below level 5. */
+  readonly logins: LoginOutcome[] = []
   readonly #stateMachine: StateMachine
   readonly #tailBytesMax: (stateBytes: number) => number
   readonly #log: EntryLog
@@ -94,7 +97,11 @@ export class ReplayedTail {
       const decoded = requestIn(entry.data)
       if (isBulk(decoded, machine.store)) {
         yield* machine.applyInSlices(entry, decoded, { skipsRanges: true })
-      } else applyEntry(machine, entry, this.#log, decoded)
+        continue
+      }
+      const outcome = applyEntry(machine, entry, this.#log, decoded)?.outcome
+      if (outcome?.type !== 'login' || outcome.isReplicated) continue
+      if (this.logins.push(outcome) > TOKENS_MAX) this.logins.splice(0, TOKENS_MAX / 2)
     }
   }
 

@@ -78,4 +78,7 @@ function* authRecords(auth: AuthState | undefined): Generator<string | Uint8Arra
       yield* [`${type} ${key.length} ${rangeEnd.length}`, key, rangeEnd]
     }
   }
+  for (const { index, digest, caller, ttlSeconds } of auth.tokens ?? []) {
+    yield JSON.stringify([index, digest, caller.user, caller.revision, ttlSeconds])
+  }
 }

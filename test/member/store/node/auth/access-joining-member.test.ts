@@ -71,13 +71,13 @@ test('a joining member serves clients only once it has applied the entry that ad
   expect([served.access.isEnabled, served.status().keyCount]).toEqual([true, 1])
 })
 
-test('a joining member accepts no token from before it was added', async () => {
+test('a joining member accepts a token from before it was added', async () => {
   const { cluster, newcomer, logIn, add } = await scene()
   const before = await logIn()
   await add()
   await cluster.until('that it has joined', () => !newcomer.access.isNewcomer)
   const after = await logIn()
   await cluster.pass(300)
-  expect(newcomer.access.identify({ token: before })).toBe('invalidToken')
+  expect(newcomer.access.identify({ token: before })).toMatchObject({ user: 'root' })
   expect(newcomer.access.identify({ token: after })).toMatchObject({ user: 'root' })
 })

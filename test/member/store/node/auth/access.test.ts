@@ -4,7 +4,8 @@
 import { setImmediate } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { RaftbaseError } from '../../../../../lib/errors.ts'
-import type { RequestBody } from '../../../../../member/src/store/apply/request.ts'
+import { tokenOf } from '../../../../../member/src/store/apply/auth-convert.ts'
+import type { Login, RequestBody } from '../../../../../member/src/store/apply/request.ts'
 import { type AuthChange, AuthStore } from '../../../../../member/src/store/auth/auth-store.ts'
 import { Store } from '../../../../../member/src/store/mvcc/store.ts'
 import {
@@ -57,7 +58,7 @@ function users(): AuthStore {
 
 function scene(signedTokens?: SignedTokens) {
   const clock = new ManualTimers()
-  const state = { auth: users(), store: new Store(), level: 4 }
+  const state = { auth: users(), store: new Store(), level: 4, appliedIndex: 9 }
   const world = { hasLeader: true, hashes: 0, whileHashing: (): void => undefined }
   const reads: PromiseWithResolvers<void>[] = []
   const requests = {
@@ -70,7 +71,7 @@ function scene(signedTokens?: SignedTokens) {
       { caller }: CallOptions,
       read: (result: never) => Answer,
     ) {
-      const outcome = { ...request, caller, index: 9, term: 1 }
+      const outcome = { type: 'login', token: tokenOf(request as Login, caller!, 9), term: 1 }
       access.applied(outcome as never)
       return read({ outcome } as never)
     },
