@@ -3,10 +3,13 @@
 // restart. CI runs the first two tests, and the nightly tier all of them.
 
 import { X509Certificate } from 'node:crypto'
-import { readFileSync } from 'node:fs'
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { parse } from 'yaml'
 import { createCa, issueCertificate, redateCa } from '../../../lib/pki/certificate.ts'
+import { runCommand } from '../../support/command.ts'
 import { expectAtMostNightly, IS_NIGHTLY } from '../../support/nightly.ts'
 import { hasS3Server, S3_SERVER } from '../../support/s3-server.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
@@ -24,6 +27,7 @@ const [PROD, TEAM] = [`${STORAGE}-prod`, `${STORAGE}-team`]
 const STEP_MS_MAX = 400_000
 const POLL = { timeout: STEP_MS_MAX, interval: 1000 }
 const DAY_MS = 24 * 3_600_000
+const NODE_PORT = 32379
 const GAP_MS_MAX = 5000
 const RECONNECT_MS_MAX = 120_000
 
@@ -181,6 +185,24 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server("etcd's programs on kind"))
         await expectNoFailedCall(`scaling to ${replicas}`, async () => {
           await store.patch({ replicas })
           await store.cluster.hasSize(replicas, STEP_MS_MAX)
+        })
+      })
+
+      test('fail no call when a NodePort lets in a client that asks for the members', async () => {
+        const path = '{.items[0].status.addresses[?(@.type=="InternalIP")].address}'
+        const address = await kubectl(['get', 'nodes', `--output=jsonpath=${path}`])
+        const directory = mkdtempSync(join(tmpdir(), 'raftbase-outside-'))
+        onTestFinished(() => rmSync(directory, { recursive: true }))
+        for (const [file, text] of Object.entries(await secretFields(TEAM, 'store-user-driver')))
+          writeFileSync(join(directory, file), text)
+        // This machine cannot resolve the members' own names.
+        const ask = `--endpoints=https://${address}:${NODE_PORT} --cacert=ca.crt --cert=tls.crt --key=tls.key endpoint health --cluster`
+        const etcdctl = () =>
+          runCommand('etcdctl', ask.split(' '), { cwd: directory, timeoutMs: 30_000 })
+        await expectNoFailedCall('a NodePort', async () => {
+          const services = { client: { type: 'NodePort', nodePort: NODE_PORT } }
+          await store.patch({ services, tls: { client: { ipAddresses: [address] } } })
+          await expect.poll(etcdctl, POLL).toMatchObject({ code: 0 })
         })
       })
 
