@@ -16,7 +16,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: application
-      image: raftbase/member:0.7.0
+      image: raftbase/member:0.8.0
       imagePullPolicy: Never
       command:
         - /nodejs/bin/node

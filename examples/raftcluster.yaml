@@ -4,7 +4,7 @@ metadata:
   name: demo
 spec:
   replicas: 3
-  version: 0.7.0
+  version: 0.8.0
   # Requests keep a busy node from starving a member. Raise the memory as the data grows.
   resources:
     requests: {cpu: 100m, memory: 256Mi}

@@ -3,8 +3,8 @@ name: raftbase-operator
 description: Runs raftbase clusters on Kubernetes. One RaftCluster resource is one replicated store.
 type: application
 # `make version` copies both from package.json.
-version: 0.7.0
-appVersion: 0.7.0
+version: 0.8.0
+appVersion: 0.8.0
 kubeVersion: ">=1.30.0-0"
 keywords: [raftbase, raft, consensus, operator, database, key-value]
 annotations:
@@ -16,9 +16,9 @@ annotations:
   artifacthub.io/containsSecurityUpdates: "false"
   artifacthub.io/images: |
     - name: operator
-      image: raftbase/operator:0.7.0
+      image: raftbase/operator:0.8.0
     - name: member
-      image: raftbase/member:0.7.0
+      image: raftbase/member:0.8.0
   artifacthub.io/crds: |
     - kind: RaftCluster
       version: v1alpha1
@@ -42,7 +42,7 @@ annotations:
         name: demo
       spec:
         replicas: 3
-        version: 0.7.0
+        version: 0.8.0
         resources:
           limits: {memory: 1Gi}
         storage:

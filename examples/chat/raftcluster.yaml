@@ -4,7 +4,7 @@ metadata:
   name: chat
 spec:
   replicas: 3
-  version: 0.7.0
+  version: 0.8.0
   application:
     image: raftbase/chat:dev
     ports:

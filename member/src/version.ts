@@ -1,3 +1,3 @@
 // The version of this release. `make version` copies it from package.json.
 
-export const VERSION = '0.7.0'
+export const VERSION = '0.8.0'
