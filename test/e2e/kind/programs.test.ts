@@ -164,7 +164,7 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server("etcd's programs on kind"))
           ...PROGRAMS.map((name) => [TEAM, `store-user-${name}`] as const),
         ]
         await expectNoFailedCall('renewed certificates', async () => {
-          for (const [namespace, name] of leaves) {
+          const renewals = leaves.map(async ([namespace, name]) => {
             const fields = () => secretFields(namespace, name)
             const leaf = new X509Certificate((await fields())['tls.crt']!)
             const request = {
@@ -175,7 +175,8 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server("etcd's programs on kind"))
             const { certificate, key } = issueCertificate({ ...request, ...validity(61, 29) }, ca)
             await replaceFields(namespace, name, { 'tls.crt': certificate, 'tls.key': key })
             await expect.poll(fields, POLL).not.toMatchObject({ 'tls.crt': certificate })
-          }
+          })
+          await Promise.all(renewals)
           await store.says('TLSReady', 'Issued')
         })
         await expectNoFailedCall('an upgrade', () => store.rollOut({ version: RUN.nextVersion }))
