@@ -15,7 +15,10 @@ import type { Requests } from '../requests/requests.ts'
 import type { NodeSettings } from '../settings.ts'
 import type { Access } from './access.ts'
 
-/** A member reports a token at most once in this part of its TTL. */
+/**
+ * A member reports a token at most once in a period of this part of its TTL. The periods begin
+ * together for all tokens, so that idle watchers share an entry and an upload to the archive.
+ */
 const REPORT_PART = 0.1
 /** The excess over the TTL covers the uses after the last report, and a report that is under way. */
 const EXPIRY_PART = 1 + 2 * REPORT_PART
@@ -103,8 +106,8 @@ export class TokenKeeper {
     for (const index of access.takeUsedTokens()) {
       const token = tokens.get(index)
       if (token === undefined) continue
-      const sinceMs = nowMs - (this.#reportedMs.get(token) ?? -Infinity)
-      if (sinceMs >= token.ttlSeconds * 1000 * REPORT_PART) this.#unreported.add(index)
+      const periodStartMs = nowMs - (nowMs % (token.ttlSeconds * 1000 * REPORT_PART))
+      if ((this.#reportedMs.get(token) ?? -Infinity) < periodStartMs) this.#unreported.add(index)
     }
     const max = Math.min(
       ENTRY_TOKENS_MAX,

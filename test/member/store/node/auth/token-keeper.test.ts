@@ -72,15 +72,22 @@ test('use at one member keeps a token valid at all for few entries, and an unuse
   expect([everywhere(used), state.auth.tokens.size]).toEqual([INVALID, 0])
 })
 
-test('a member reports a token once in a tenth of its TTL', async () => {
+test('a member reports all tokens in steady use together, once in a tenth of their TTL', async () => {
   const { cluster, logIn } = await scene()
-  const token = await logIn(300)
+  const tokens: string[] = []
+  const useAll = async (seconds: number): Promise<void> => {
+    for (let ms = 0; ms < seconds * 1000; ms += 500) {
+      for (const token of tokens) use(cluster.leader, token)
+      await cluster.pass(500)
+    }
+  }
+  while (tokens.length < 5) {
+    tokens.push(await logIn(300))
+    await useAll(2)
+  }
   const state = cluster.leader.member!.stateMachine
   const before = state.appliedIndex
-  for (let ms = 0; ms < 45_000; ms += 500) {
-    use(cluster.leader, token)
-    await cluster.pass(500)
-  }
+  await useAll(60)
   expect(state.appliedIndex - before).toBe(2)
 })
 
