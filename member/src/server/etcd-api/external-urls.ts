@@ -21,9 +21,9 @@ export function externalUrls(
   const dialled = dialledAddress(call, own.protocol)
   const [host, port] = splitAddress(dialled)
   if (host === '' || port === undefined) return undefined
-  if (port === own.port && (isInternalHost(internalHosts, host) || isOwnAddress(host))) {
-    return undefined
-  }
+  // Another local port is a tunnel. Other internal hosts may have any port, or lose it in a proxy.
+  const isLocal = host === 'localhost' || isOwnAddress(host)
+  if (isLocal ? port === own.port : isInternalHost(internalHosts, host)) return undefined
   // A caller that dials an IP address may lack the DNS for a name, or the other IP version.
   const similar = alternatives.filter((one) => isIP(splitAddress(one)[0]) === isIP(host))
   const addresses = similar.includes(dialled) ? similar : [dialled]

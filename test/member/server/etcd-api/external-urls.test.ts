@@ -12,6 +12,9 @@ const EXPOSURE = {
 test.each([
   [':authority', 'demo-client.prod.svc:2379', undefined],
   ['host', 'Demo-Client.prod.svc.:2379', undefined],
+  ['host', 'demo-client.prod.svc', undefined],
+  [':authority', 'own-service.prod.svc:443', undefined],
+  ['host', 'localhost:2379', undefined],
   ['host', '10.96.0.7:2379', undefined],
   ['host', '[fd00::7]:2379', undefined],
   ['host', '127.0.0.1:2379', undefined],
