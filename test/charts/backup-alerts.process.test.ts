@@ -14,6 +14,7 @@ import { hasPrograms } from '../support/tools.ts'
 const CLUSTER = 'namespace="prod",name="demo"'
 const PROGRAM = 'namespace="prod",job="shop"'
 const PROGRAM_LATE = 'RaftbaseProgramArchiveLate'
+const NOT_RENEWED = 'RaftbaseCertificatesNotRenewed'
 const MINUTES = 30
 
 function health(reason: string): string {
@@ -24,10 +25,14 @@ function archive(reason: string): string {
   return `raftbase_operator_cluster_condition{${CLUSTER},type="ArchiveHealthy",reason="${reason}"}`
 }
 
+function tls(reason: string): string {
+  return `raftbase_operator_cluster_condition{${CLUSTER},type="TLSReady",reason="${reason}"}`
+}
+
 const LAST_GAP = `raftbase_operator_cluster_archive_last_gap_timestamp_seconds{${CLUSTER}}`
 const NEXT_RUN = `raftbase_operator_cluster_next_backup_timestamp_seconds{${CLUSTER},schedule="nightly"}`
 
-/** Time begins at 0, and the series keeps its value for half an hour. */
+/** Time begins at 0, and the series keeps its value for half an hour, or for `minutes`. */
 const CASES = [
   { series: health('BackedUp'), value: 1, firing: [] },
   { series: health('SchedulePaused'), value: 1, firing: [] },
@@ -48,21 +53,25 @@ const CASES = [
     value: 1,
     firing: ['RaftbaseClientCertificateExpiring'],
   },
+  { series: tls('OldCAExpiring'), value: 1, firing: ['RaftbaseOldCAExpiring'] },
+  { series: tls('IssuerNotReady'), value: 1, firing: [NOT_RENEWED], minutes: 90 },
+  { series: tls('RotationRefused'), value: 1, firing: [], minutes: 90 },
   { series: NEXT_RUN, value: 3600, firing: [] },
   { series: NEXT_RUN, value: 60, firing: ['RaftbaseBackupLate'] },
 ]
 
 describe.runIf(hasPrograms('the alerts on backups', 'promtool'))('after half an hour', () => {
-  test.each(CASES)('$series at $value fires $firing', ({ series, value, firing }) => {
+  test.each(CASES)('$series at $value fires $firing', (one) => {
+    const { series, value, firing, minutes = MINUTES } = one
     const directory = mkdtempSync(join(tmpdir(), 'raftbase-alerts-'))
     onTestFinished(() => rmSync(directory, { recursive: true }))
     const groups: unknown = parse(readFileSync(join(CHART, 'files/alerts.yaml'), 'utf8'))
     const query = {
       expr: `count by (alertname) (ALERTS{alertstate="firing",${series.includes(PROGRAM) ? PROGRAM : CLUSTER}})`,
-      eval_time: `${MINUTES}m`,
+      eval_time: `${minutes}m`,
       exp_samples: firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
     }
-    const input_series = [{ series, values: `${value}+0x${MINUTES}` }]
+    const input_series = [{ series, values: `${value}+0x${minutes}` }]
     const tests = [{ interval: '1m', input_series, promql_expr_test: [query] }]
     writeFileSync(join(directory, 'rules.json'), JSON.stringify({ groups }))
     writeFileSync(

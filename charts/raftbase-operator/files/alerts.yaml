@@ -75,7 +75,7 @@
         max by (namespace, name) (
           raftbase_operator_cluster_condition{
             type="TLSReady",
-            reason=~"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|RotationRefused|Forbidden|NameConflict"
+            reason=~"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|Forbidden|NameConflict"
           }
         ) > 0
       for: 60m

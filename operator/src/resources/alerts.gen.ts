@@ -86,7 +86,7 @@ export const CLUSTER_ALERTS: readonly AlertGroup[] = [
       },
       {
         "alert": "RaftbaseCertificatesNotRenewed",
-        "expr": "max by (namespace, name) (\n  raftbase_operator_cluster_condition{\n    type=\"TLSReady\",\n    reason=~\"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|RotationRefused|Forbidden|NameConflict\"\n  }\n) > 0",
+        "expr": "max by (namespace, name) (\n  raftbase_operator_cluster_condition{\n    type=\"TLSReady\",\n    reason=~\"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|Forbidden|NameConflict\"\n  }\n) > 0",
         "for": "60m",
         "labels": {
           "severity": "warning"

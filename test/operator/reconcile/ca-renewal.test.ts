@@ -203,7 +203,7 @@ describe('rotate-ca', () => {
     const scene = await built(0)
     scene.annotations = ROTATE
     expect(await on(601, scene)).toEqual(['renewAuthority'])
-    expect(await scene.condition()).toMatch(/^False RotationRefused: .*new key into Secret company/)
+    expect(await scene.condition()).toMatch(/^True RotationRefused: .*new key into Secret company/)
     expect(plan(await scene.observe()).events).toContainEqual(
       expect.objectContaining({ type: 'Warning', reason: 'RotationRefused' }),
     )
@@ -215,12 +215,33 @@ describe('rotate-ca', () => {
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
 
+  test('that an older operator ignored leaves TLSReady true, and hides no expiry', async () => {
+    const scene = await built(0)
+    scene.annotations = ROTATE
+    expect(await on(601, scene)).toEqual(['renewAuthority'])
+    expect(await scene.condition()).toMatch(/^True RotationRefused: .*already/)
+    expect(await on(850, scene)).toEqual([])
+    expect(await scene.condition()).toMatch(/^True OldCAExpiring/)
+  })
+
+  test('that was answered stays answered once the CA is exported', async () => {
+    const scene = await Scene.issued()
+    scene.annotations = ROTATE
+    await on(1, scene)
+    await finishRotation(scene)
+    const pem = (field: string) => scene.secrets.pem('demo-ca', field)
+    scene.give({ certificate: pem('tls.crt'), key: pem('tls.key') })
+    scene.spec = { tls: KEPT }
+    expect(await scene.settle()).toEqual([])
+    expect(await scene.condition()).toMatch(/^True Issued/)
+  })
+
   test("is refused for the members' provided certificates until it is removed", async () => {
     const [scene, ca] = [new Scene(KEPT), createCompanyCa()]
     scene.give(memberLeaf(ca), { 'ca.crt': encode(ca.certificate) })
     scene.annotations = ROTATE
     await on(0, scene)
-    expect(await scene.condition()).toMatch(/^False RotationRefused: .*certificates from a new CA/)
+    expect(await scene.condition()).toMatch(/^True RotationRefused: .*certificates from a new CA/)
     scene.annotations = {}
     expect(await scene.condition()).toMatch(/^True Issued/)
   })
@@ -244,7 +265,7 @@ test("cert-manager is asked to keep an existing CA's key, and alone renews it", 
   const trusted = fingerprint(new X509Certificate(renewed.certificate))
   expect(scene.secrets.trusts('demo-client-tls')).toEqual([trusted])
   expect(await scene.condition()).toMatch(/^True OldCAExpiring/)
-  scene.annotations = ROTATE
+  scene.annotations = { ...ROTATE, 'raftbase.io/ca-reloaded': '2099-01-01' }
   expect(await scene.settle()).toEqual([])
-  expect(await scene.condition()).toMatch(/^False RotationRefused: .*delete Secret demo-authority/)
+  expect(await scene.condition()).toMatch(/^True RotationRefused: .*delete Secret demo-authority/)
 })

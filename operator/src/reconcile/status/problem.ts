@@ -45,7 +45,6 @@ const PROBLEMS: readonly ProblemReasons[] = [
     'IssuerNotReady',
     'CertificateInvalid',
     'AuthorityDamaged',
-    'RotationRefused',
     'Forbidden',
     'NameConflict',
   ],
@@ -87,7 +86,7 @@ const PROBLEMS: readonly ProblemReasons[] = [
     'ArchiveGap',
     'ClockSkew',
   ],
-  ['TLSReady', 'OldCAExpiring'],
+  ['TLSReady', 'OldCAExpiring', 'RotationRefused'],
   ['StorageReady', 'QuotaTooLarge'],
   ['ArchiveHealthy', 'ArchiveForked', 'RestoreOverridden'],
 ]

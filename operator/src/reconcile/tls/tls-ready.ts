@@ -39,10 +39,10 @@ type TlsFinding = Extract<Finding, { type: 'TLSReady' }>
 export function tlsReady(model: Model): TlsFinding | undefined {
   if (leavesOf(model.cluster).length === 0 || model.observed.tls === undefined) return undefined
   const found = obstacle(model) ?? expiring(model) ?? faultOfSource(model) ?? underWay(model)
-  return found ?? refusedRotation(model) ?? issued(model)
+  return found ?? issued(model)
 }
 
-/** The cluster's own certificates are fine, so a warning about an old one leaves the status True. */
+/** The cluster's own certificates are fine, so a warning leaves the status True. */
 function issued(model: Model): TlsFinding {
   const base = { type: 'TLSReady', status: 'True' } as const
   const old = areLeavesProvided(model) ? undefined : oldCaExpiry(model)
@@ -53,6 +53,9 @@ function issued(model: Model): TlsFinding {
       `${CA_RELOADED_ANNOTATION}=${old.expiry.slice(0, 10)}`
     return { ...base, reason: 'OldCAExpiring', message }
   }
+  // The annotation may be years old, and an older operator did not record whether it was answered.
+  const refusal = whyNoRotation(model)
+  if (refusal !== undefined) return { ...base, reason: 'RotationRefused', message: refusal }
   const until = certificateStatuses(model)
     .filter(({ role }) => role !== 'authority')
     .map(({ notAfter }) => notAfter)
@@ -63,7 +66,7 @@ function issued(model: Model): TlsFinding {
 }
 
 /** A key that the operator made up would be missing from the owner's copy, and lost in a rebuild. */
-function refusedRotation(model: Model): TlsFinding | undefined {
+function whyNoRotation(model: Model): string | undefined {
   const secret = providedCaSecret(model.cluster)
   if (secret === undefined || requestedRotation(model) === undefined) return undefined
   const { given, ca } = model.observed.tls ?? {}
@@ -74,8 +77,7 @@ function refusedRotation(model: Model): TlsFinding | undefined {
   else if (issuerOf(model.cluster) !== undefined) {
     remedy = `delete Secret ${secret}, so that cert-manager creates a new key`
   }
-  const message = `${ROTATE_ANNOTATION} has rotated nothing, because the operator does not own this CA: ${remedy}, and remove the annotation`
-  return no('RotationRefused', message)
+  return `${ROTATE_ANNOTATION} has rotated nothing, because the operator does not own this CA: unless the key is already replaced, ${remedy}; then remove the annotation`
 }
 
 /** Lists the maintained certificates with their validity periods, the CA last. */

@@ -52,7 +52,7 @@ metadata:
       controller: true
       blockOwnerDeletion: true
   annotations:
-    raftbase.io/applied: 2d9c78c42885d3b9
+    raftbase.io/applied: ce25a6bfdafdcf05
 spec:
   groups:
     - name: raftbase.clusters
@@ -145,7 +145,7 @@ spec:
             max by (namespace, name) (
               raftbase_operator_cluster_condition{namespace="prod",name="demo",
                 type="TLSReady",
-                reason=~"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|RotationRefused|Forbidden|NameConflict"
+                reason=~"Expiring|IssuerNotReady|CertificateInvalid|AuthorityDamaged|Forbidden|NameConflict"
               }
             ) > 0
           for: 60m
