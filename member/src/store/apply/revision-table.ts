@@ -77,16 +77,23 @@ export class RevisionTable {
     return first?.next() === true && first.writer === SKIPPED
   }
 
-  #runOf(revision: number): Omit<Run, 'revision'> | undefined {
+  /** Returns true if a run begins after this revision, which shows that the store has been at it. */
+  endsRun(revision: number): boolean {
+    return this.#runOf(revision + 1)?.revision === revision + 1
+  }
+
+  #runOf(revision: number): Run | undefined {
     const block = this.#blocks.findLast(({ firstRevision }) => firstRevision <= revision)
     if (block === undefined) return undefined
+    let first = 0
     let timeMs = 0
     let writer: RunWriter
     for (const run = new RunCursor(block.bytes); run.next() && run.revision <= revision; ) {
+      first = run.revision
       timeMs = run.timeMs
       writer = run.writer
     }
-    return { timeMs, writer }
+    return { revision: first, timeMs, writer }
   }
 
   /**

@@ -14,6 +14,8 @@ import type { State } from './state.ts'
 /** Tells the skipped revisions from those whose records were trimmed. */
 export interface SkipRecord {
   isSkipped(revision: number): boolean
+  /** Of two raises with no write between them, only this shows where the first one has ended. */
+  endsRun(revision: number): boolean
 }
 
 export class RevisionGaps {
@@ -28,14 +30,19 @@ export class RevisionGaps {
   endForRead(revision: number): number | undefined {
     const state = this.#state
     if (revision >= state.revision || revision < state.compactRevision) return undefined
-    if (!this.#isSkipped(revision) || !this.#isSkipped(revision + 1)) return undefined
-    return this.#nextWritten(revision) - 1
+    return this.#isPassedOver(revision) ? this.#nextWritten(revision) - 1 : undefined
   }
 
   /** Returns the revision at which the gap ends, if a watcher has received a revision of one. */
   endForWatch(startRevision: number): number | undefined {
     const end = this.endForRead(startRevision)
-    return end !== undefined && this.#isSkipped(startRevision - 1) ? end : undefined
+    return end !== undefined && this.#isPassedOver(startRevision - 1) ? end : undefined
+  }
+
+  /** The last revision of a raise has no record either, but the store has been at it. */
+  #isPassedOver(revision: number): boolean {
+    if (!this.#isSkipped(revision) || !this.#isSkipped(revision + 1)) return false
+    return this.skipRecord?.endsRun(revision) !== true
   }
 
   #isSkipped(revision: number): boolean {

@@ -106,6 +106,18 @@ describe.each([{ timeMs: 100 }, { timeMs: 0 }])('after a restore of the time $ti
   })
 })
 
+test('a revision that a restore reached stays valid through a second one with no write between', () => {
+  const first = restored({ timeMs: 100 })
+  apply(first, { type: 'compaction', revision: 1 }, 200)
+  const second = first.forNewCluster({ ...CLUSTER, raiseRevisionBy: 100, compacts: false })
+  apply(second, put('k'), 300)
+  const { store, revisions } = throughSnapshot(second)
+  expect(revisions.at(150)).toEqual({ kind: 'found', revision: 100 })
+  const answers = [99, 100, 101].map((at) => read(store, at))
+  expect(answers).toEqual(['compacted 200', 'ok', 'compacted 200'])
+  expect([6, 101, 102].map((start) => watched(store, start))).toEqual([200, [201], 200])
+})
+
 test('a transaction in the log ignores gaps, as members of older versions do', () => {
   const machine = restored({ timeMs: 100 })
   expect(apply(machine, { type: 'txn', ...txnAt(50) })?.outcome.type).toBe('txn')
