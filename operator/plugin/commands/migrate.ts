@@ -30,7 +30,7 @@ export const MIGRATE: Command = {
   summary: 'Move a running etcd into a new cluster, or back',
   description:
     'Runs a Job that copies the keys, leases, users and roles of an etcd while its clients work, makes that ' +
-    'etcd refuse writes, and switches. Deleting the Job cancels the move, and the source then serves as before.',
+    'etcd refuse writes, and switches. Deleting the Job before the switch cancels the move, and the source then serves as before.',
   examples: [
     'demo --from http://etcd-headless:2379 --etcd-secret etcd',
     'demo --from https://etcd-headless.db:2379 --etcd-tls-secret etcd-client',
@@ -86,6 +86,9 @@ async function run(invocation: Invocation): Promise<number> {
   if ((flags.text('from') === undefined) === (flags.text('to') === undefined))
     throw new Failure('usage', 'give --from URLS to move in, or --to URLS to move back')
   const [etcdSide, ownSide] = flags.text('to') === undefined ? ['from', 'to'] : ['to', 'from']
+  // Anyone who can read the Job would see the password.
+  if (flags.text(etcdSide)!.includes('@'))
+    throw new Failure('usage', `--${etcdSide} must not contain a login: give --etcd-secret instead`)
   const etcd = await etcdAccess(invocation)
   const object = { ...(await findCluster(api, name)) }
   const ready = { type: RAFT_CLUSTERS, object, read: clusterOf, stepOf: whyNotServing }

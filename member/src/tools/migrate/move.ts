@@ -61,6 +61,9 @@ export class Move {
   /** True while a run that raised one of them may have switched, or may still switch. */
   #isInDoubt = false
   #hasOpenedTarget = false
+  /** True if the source stays fenced for another cluster. */
+  #isSuperseded = false
+  #fencedMs: number | undefined
 
   constructor(options: MoveOptions) {
     this.#options = options
@@ -74,7 +77,7 @@ export class Move {
     const { owner, revision } = await readBookkeeping(target)
     if (fences.length > 0) {
       const isOurs = fences.every((fence) => isFenceFor(fence, target))
-      if (isOurs && owner === undefined && revision > source.revision) return this.#finishEarlier()
+      if (isOurs && owner === undefined && revision > source.revision) return this.#finishAnew()
       const isResumed = owner !== undefined && decodeOwner(owner.value).source === source.clusterId
       if (!isOurs || !isResumed) throw movedElsewhere()
     }
@@ -83,7 +86,7 @@ export class Move {
     try {
       return await this.#switch(await this.#claim())
     } catch (error) {
-      await this.#undo(error)
+      if ((await this.#undo(error)) === 'switched') return this.#finishAnew()
       throw error
     }
   }
@@ -115,9 +118,14 @@ export class Move {
     await this.#users.refresh()
     await catchUpClosely(copy)
     const fence = newFence(target)
-    const fencedMs = source.clock.monotonicMs()
+    this.#fencedMs = source.clock.monotonicMs()
     this.#fences = [fence]
     await raiseFence(steady.source, fence)
+    // A move to a third cluster may have fenced the source during the copy.
+    if (!(await fencesOf(source)).every((one) => isFenceFor(one, target))) {
+      this.#isSuperseded = true
+      throw movedElsewhere()
+    }
     report({ type: 'fenced' })
     const switched = await switchOver(copy, 0, async () => {
       // The fence does not stop changes to users.
@@ -127,32 +135,40 @@ export class Move {
     })
     report({ type: 'admitting' })
     await this.#users.finish()
-    const pausedMs = Math.round(source.clock.monotonicMs() - fencedMs)
-    return { ...switched, users: this.#users.count, skippedUsers: this.#users.skipped, pausedMs }
+    return this.#moved(switched, this.#users)
   }
 
-  /** An earlier run has switched, and may have been killed before it let the users in. */
-  async #finishEarlier(): Promise<Moved> {
-    const { source, target } = this.#options
-    if (await this.#users.isUnfinished()) await this.#users.finish()
-    return {
-      keys: await countKeys(target),
-      leases: (await listLeases(target)).length,
-      sourceRevision: await currentRevision(source),
-      targetRevision: target.revision,
-      users: this.#users.count,
-      skippedUsers: this.#users.skipped,
+  /**
+   * This run or an earlier one has switched, and may have ended before it let the users in. They
+   * cannot write to either cluster until then, so no signal aborts this.
+   */
+  async #finishAnew(): Promise<Moved> {
+    const { steady, canRaise, report } = this.#options
+    const { source, target } = steady
+    const users = new UserCopy({ source, target, isRaftbase: canRaise, report })
+    try {
+      if (await users.isUnfinished()) await users.finish()
+      const [keys, leases] = [await countKeys(target), (await listLeases(target)).length]
+      const sourceRevision = await currentRevision(source)
+      return this.#moved({ keys, leases, sourceRevision, targetRevision: target.revision }, users)
+    } catch (error) {
+      report({ type: 'unfinished', reason: 'the target has taken over from the source' })
+      throw error
     }
   }
 
+  #moved(switched: Switched, users: UserCopy): Moved {
+    const moved = { ...switched, users: users.count, skippedUsers: users.skipped }
+    if (this.#fencedMs === undefined) return moved
+    const pausedMs = Math.round(this.#options.source.clock.monotonicMs() - this.#fencedMs)
+    return { ...moved, pausedMs }
+  }
+
   /** Reports its own failure instead of throwing, because the caller throws `cause`. */
-  async #undo(cause: unknown): Promise<void> {
+  async #undo(cause: unknown): Promise<'switched' | 'notSwitched'> {
     const { source, steady, report } = this.#options
     try {
-      if (this.#isInDoubt && !(await this.#maybeTakeOver())) {
-        report({ type: 'unfinished', reason: 'the target has taken over from the source' })
-        return
-      }
+      if (this.#isInDoubt && !(await this.#maybeTakeOver())) return 'switched'
       await this.#lift()
       if (this.#hasOpenedTarget && !(cause instanceof TakenOver))
         await raiseFence(steady.target, newFence(source))
@@ -161,6 +177,7 @@ export class Move {
       const what = this.#fences.length > 0 ? 'source may still refuse' : 'target may accept'
       report({ type: 'unfinished', reason: `the ${what} writes, because ${error.message}` })
     }
+    return 'notSwitched'
   }
 
   /** Makes sure that no earlier run can switch. Returns false if one has. */
@@ -176,7 +193,7 @@ export class Move {
     if (this.#fences.length === 0) return
     await liftFences(this.#options.steady.source, this.#fences)
     this.#fences = []
-    this.#options.report({ type: 'unfenced' })
+    if (!this.#isSuperseded) this.#options.report({ type: 'unfenced' })
   }
 }
 

@@ -220,6 +220,28 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     }
   })
 
+  test('a move that is stopped after the switch still lets the users in', async () => {
+    const { source, target } = await startWithUsers()
+    const stop = new AbortController()
+    const stopped = { signal: stop.signal, ...at('admitting', () => stop.abort()) }
+    const outcome = await move(source, target, stopped).catch((error: unknown) => error)
+    expect([await tryWrite(source), await tryWrite(target)]).toEqual([FENCED, ACCEPTED])
+    expect(outcome).toMatchObject({ users: 1, pausedMs: expect.any(Number) as unknown })
+  })
+
+  test('of two moves into different clusters, only the first to fence switches', async () => {
+    const [source, target] = await startBoth(OTHER, 'raftbase')
+    await fill(source, 200)
+    const other = await startServer('raftbase')
+    const slower = await pausedAt('copying the cluster', source, other, '--move')
+    await run(source, target, { moves: true })
+    slower.signal('SIGCONT')
+    const { code, stderr } = await slower.ended
+    expect([code, stderr]).toEqual([1, expect.stringContaining('moved to another cluster')])
+    expect(stderr).not.toContain('the source accepts writes again')
+    expect(await refusalOf(source.client.put({ key: 'late' }))).toBe(FENCED)
+  })
+
   test('a newer run lifts the fence of an older one, which then cannot switch', async () => {
     const { source, target } = await startWithUsers()
     const older = await pausedAt('the source is fenced', source, target, ...MOVE)

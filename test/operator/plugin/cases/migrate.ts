@@ -62,6 +62,7 @@ export function migrateCases(scene: Scene): void {
 
   test.each([
     ['', 2, 'give --from URLS to move in, or --to URLS to move back'],
+    [' --from http://root:secret@etcd:2379 --wait=false', 2, '--from must not contain a login'],
     [` --from ${ETCD} --etcd-secret missing`, 1, 'missing'],
     [` --from ${ETCD} --etcd-tls-secret demo-root`, 1, 'which has none of ca.crt, tls.crt'],
   ])('refuses migrate%s', async (flags, code, text) => {
