@@ -80,9 +80,13 @@ export async function openView(past: Past, point: PointInTime, flag: string): Pr
     }
     const isTimeUnknown = isRefusal(cause, 'REVISION_COMPACTED')
     if (!isTimeUnknown && !hasCode(cause, 'REVISION_COMPACTED')) throw cause
-    const isTrimmed = resolved.kind === 'revision' && resolved.revision >= compactRevision
-    if (isTrimmed && prefix.startsWith(MACHINES_PREFIX)) throw machineRefusal()
+    const isTrimmedOrSkipped = resolved.kind === 'revision' && resolved.revision >= compactRevision
+    if (isTrimmedOrSkipped && prefix.startsWith(MACHINES_PREFIX)) throw machineRefusal()
     if (archive === undefined) {
+      if (isTrimmedOrSkipped && !isTimeUnknown) {
+        const message = `${named}, but a restore, recovery or migration skipped that revision: name one from before or after that; a revision of an earlier cluster needs --archive and --timeline`
+        throw new RaftbaseError('REVISION_COMPACTED', message, { cause })
+      }
       const why = isTimeUnknown
         ? cause.message
         : `the history before revision ${compactRevision} has been compacted`

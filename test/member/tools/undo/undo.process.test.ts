@@ -6,7 +6,10 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { systemTimers } from '../../../../lib/clock.ts'
+import { Http2Channel } from '../../../../member/src/client/http2-channel.ts'
 import { connect as connectClient } from '../../../../member/src/sdk/index.ts'
+import { RAISE_REVISION } from '../../../../member/src/tools/migrate/methods.ts'
 import { usableUrls } from '../../../../member/src/tools/undo/cluster.ts'
 import type { Outcome } from '../../../../member/src/tools/undo/undo.ts'
 import { ETCD } from '../../../system/etcd-api/support/etcd-cluster.ts'
@@ -121,6 +124,22 @@ test('keys written during the prompt are left, and a compaction then does no har
   expect([Object.keys(values).length, values['1'], values['2']]).toEqual([49, 'theirs', undefined])
   expect(warnings).toEqual([expect.stringContaining('compacted')])
   expect((await site.command('b/', to)).stderr).toContain('give --archive')
+})
+
+test('a revision that a raise has skipped is not called compacted', async () => {
+  const before = await put('skipped/0', 'old')
+  const channel = new Http2Channel({
+    endpoints: [`http://127.0.0.1:${site.cluster.members[0]!.clientPort}`],
+    credentials: {},
+    timers: systemTimers,
+    first: 0,
+  })
+  onTestFinished(() => channel.close())
+  const request = RAISE_REVISION.encode({ revision: BigInt(before + 100) })
+  await channel.call(RAISE_REVISION.path, request, { timeoutMs: 10_000 })
+  await put('skipped/0', 'new')
+  const { stderr } = await site.command('skipped/', before + 50)
+  expect(stderr).toContain('a restore, recovery or migration skipped that revision')
 })
 
 test('the command to resume spares what was written, created or deleted since', async () => {
