@@ -1,9 +1,9 @@
 // Grants the source's leases in the target, with the same IDs and TTLs, and keeps them alive until
-// the switch is over. No lease is ever revoked, because a revocation cannot be made conditional on
-// owning the target.
+// the switch is over. No lease is revoked before then, because a revocation cannot be made
+// conditional on owning the target.
 
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
-import { LEASE_GRANT, LEASE_KEEP_ALIVE, TIME_TO_LIVE } from '../../client/methods.ts'
+import { LEASE_GRANT, LEASE_KEEP_ALIVE, LEASE_REVOKE, TIME_TO_LIVE } from '../../client/methods.ts'
 import { inParallel } from '../../client/bulk/parallel.ts'
 import { LEASES } from './methods.ts'
 import type { Side } from './side.ts'
@@ -15,6 +15,16 @@ export type Grants = ReadonlyMap<bigint, bigint>
 
 export async function listLeases(side: Side): Promise<bigint[]> {
   return (await side.call(LEASES, {})).leases.map(({ ID }) => ID)
+}
+
+export function revokeLeases(side: Side, ids: readonly bigint[]): Promise<void> {
+  return inParallel(ids, async (id) => {
+    try {
+      await side.call(LEASE_REVOKE, { ID: id })
+    } catch (error) {
+      if (!hasCode(error, 'NOT_FOUND')) throw error
+    }
+  })
 }
 
 /**

@@ -36,6 +36,12 @@ export const ALARM: Rpc<maintenance.AlarmRequest, maintenance.AlarmResponse> = {
   decode: maintenance.decodeAlarmResponse,
 }
 
+export const STATUS: Rpc<maintenance.StatusRequest, maintenance.StatusResponse> = {
+  path: '/etcdserverpb.Maintenance/Status',
+  encode: maintenance.encodeStatusRequest,
+  decode: maintenance.decodeStatusResponse,
+}
+
 export interface AuthChangeRpc<Request> extends Rpc<Request, auth.AuthEnableResponse> {
   /** Part of the refusal that means that the change is made already. */
   readonly ifRepeated: string | undefined

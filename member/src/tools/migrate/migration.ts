@@ -9,6 +9,7 @@ import type { KeyValue } from '../../wire/mvcc.gen.ts'
 import { decodeOwner, decodeCheckpoint } from './bookkeeping.ts'
 import { Copy, mustNotBeBehind } from './copy.ts'
 import { mustHaveMovableDeadlines, storesDeadlines } from './deadlines.ts'
+import { fencesOf } from './fence.ts'
 import { isBookkeeping, MACHINE_PREFIX, mustBeCopyable, OWNER_KEY } from './keys.ts'
 import { listLeases } from './leases.ts'
 import { isSameCounter } from './machine-logs.ts'
@@ -71,6 +72,7 @@ export async function migrate(options: MigrationOptions): Promise<Switched | Mov
     side.close()
   })
   try {
+    if (options.moves === true) await awaitTargetIfFenced(source, side)
     await mustBeTwoClusters(source, side)
     await mustHaveCopyableKeys(source)
     await mustHaveMovableDeadlines(source, side)
@@ -109,6 +111,20 @@ async function move(claimed: Claim): Promise<Moved> {
     end.abort()
     steady.source.close()
     steady.target.close()
+  }
+}
+
+/** Only the target knows whether the run that left a fence has switched. */
+async function awaitTargetIfFenced(source: Side, target: Side): Promise<void> {
+  await countKeys(source)
+  if ((await fencesOf(source)).length === 0) return
+  target.bePatient()
+  try {
+    await countKeys(target)
+  } catch (cause) {
+    if (!(cause instanceof RaftbaseError)) throw cause
+    const sentence = `${cause.message}. The source is fenced by an earlier run, and refuses writes: run the command again when the target answers. If the target is gone or never took a write, run "etcdctl alarm disarm" against the source instead`
+    throw new RaftbaseError(cause.code, sentence, { cause })
   }
 }
 

@@ -14,7 +14,7 @@ import {
   newFence,
   raiseFence,
 } from './fence.ts'
-import { listLeases } from './leases.ts'
+import { listLeases, revokeLeases } from './leases.ts'
 import { countKeys, currentRevision } from './pages.ts'
 import type { Report } from './progress.ts'
 import type { Side } from './side.ts'
@@ -82,7 +82,10 @@ export class Move {
       if (!isOurs || !isResumed) throw movedElsewhere()
     }
     this.#fences = fences
-    this.#isInDoubt = fences.length > 0
+    // A way back that was killed has left the target unfenced. That run may also still be alive.
+    this.#hasOpenedTarget =
+      (await this.#users.isMarkedWayBack()) && (await fencesOf(target)).length === 0
+    this.#isInDoubt = fences.length > 0 || (this.#hasOpenedTarget && owner !== undefined)
     try {
       return await this.#switch(await this.#claim())
     } catch (error) {
@@ -102,7 +105,9 @@ export class Move {
       isWayBack,
       prepare: async () => {
         if (!isFenced) await stageUsers()
-        this.#hasOpenedTarget = old.length > 0
+        if (old.length === 0) return
+        await this.#users.markWayBack()
+        this.#hasOpenedTarget = true
         await liftFences(steady.target, old)
       },
     })
@@ -117,6 +122,7 @@ export class Move {
     await copy.catchUp()
     await this.#users.refresh()
     await catchUpClosely(copy)
+    await this.#users.pinIfUnguarded()
     const fence = newFence(target)
     this.#fencedMs = source.clock.monotonicMs()
     this.#fences = [fence]
@@ -127,12 +133,16 @@ export class Move {
       throw movedElsewhere()
     }
     report({ type: 'fenced' })
-    const switched = await switchOver(copy, 0, async () => {
+    let ended: readonly bigint[] = []
+    const switched = await switchOver(copy, 0, async (grants) => {
       // The fence does not stop changes to users.
       await this.#users.refresh()
+      ended = (await listLeases(target)).filter((id) => !grants.has(id))
       await mustRefuseWrites(source)
       this.#isInDoubt = true
     })
+    // No other run can switch now, and no key that was copied has one of these leases.
+    await revokeLeases(steady.target, ended)
     report({ type: 'admitting' })
     await this.#users.finish()
     return this.#moved(switched, this.#users)

@@ -72,6 +72,7 @@ export class Side {
   #clusterId: bigint | undefined
   #revision = 0
   #isAway = false
+  #firstContactMs = FIRST_CONTACT_MS
 
   constructor(options: SideOptions) {
     const { name, timeoutMs, endpoints, credentials, account } = options
@@ -113,7 +114,9 @@ export class Side {
   ): Promise<Response> {
     const { signal, report } = this.#options
     const retryForMs =
-      this.#clusterId === undefined ? Math.min(FIRST_CONTACT_MS, this.timeoutMs) : this.timeoutMs
+      this.#clusterId === undefined
+        ? Math.min(this.#firstContactMs, this.timeoutMs)
+        : this.timeoutMs
     let deadlineMs: number | undefined
     for (let attempt = 0; ; attempt++) {
       signal.throwIfAborted()
@@ -134,6 +137,11 @@ export class Side {
       }
       await this.pause(backoffMs(attempt + 1, { ...BACKOFF, prng: systemPrng() }))
     }
+  }
+
+  /** Gives the first response the whole timeout too. */
+  bePatient(): void {
+    this.#firstContactMs = this.timeoutMs
   }
 
   listen(path: string, request: Uint8Array, listener: Listener): StreamingCall {

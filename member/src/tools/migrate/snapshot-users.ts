@@ -28,7 +28,9 @@ import type { Side } from './side.ts'
 const LENGTH_BYTES = 4
 const NO_USERS = { isEnabled: false, revision: 0, disabledRevision: 0, users: [], roles: [] }
 
-export async function readUsers(side: Side, warn: (text: string) => void): Promise<AuthState> {
+export type SnapshotUsers = AuthState & { readonly isEtcd?: true }
+
+export async function readUsers(side: Side, warn: (text: string) => void): Promise<SnapshotUsers> {
   const path = join(tmpdir(), `raftbase-migrate-${randomId()}`)
   await using file = await open(path, 'wx+', 0o600).catch(failTemporary)
   await unlink(path)
@@ -59,7 +61,8 @@ export async function readUsers(side: Side, warn: (text: string) => void): Promi
     return auth === undefined ? NO_USERS : toAuthState(auth)
   }
   try {
-    return importAuth(new EtcdDatabase(new BoltFile(randomAccess(file.fd))), { warn }) ?? NO_USERS
+    const database = new EtcdDatabase(new BoltFile(randomAccess(file.fd)))
+    return { ...(importAuth(database, { warn }) ?? NO_USERS), isEtcd: true }
   } catch (cause) {
     if (!(cause instanceof RaftbaseError)) throw cause
     throw new RaftbaseError(cause.code, `the ${side.name}'s snapshot ${cause.message}`, { cause })

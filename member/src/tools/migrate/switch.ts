@@ -27,7 +27,7 @@ export interface Switched {
 export async function switchOver(
   copy: Copy,
   quietMs: number,
-  lastCheck?: () => Promise<void>,
+  lastCheck?: (grants: Grants) => Promise<void>,
 ): Promise<Switched> {
   const { source, target, report, deadlines } = copy
   await waitUntilQuiet(copy, quietMs)
@@ -75,7 +75,7 @@ export async function switchOver(
       }
     }
     await target.compact()
-    await lastCheck?.()
+    await lastCheck?.(allGrants)
     await leases.confirm()
     await mustBeQuiet()
     await target.release()

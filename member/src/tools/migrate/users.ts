@@ -1,10 +1,12 @@
 // Makes the target's users, passwords and roles equal to the source's. The users get their roles
 // only after the switch, so that none of them can write to the target before it. Until then the
 // target has a marker role, by which a later run knows that the users there are this copy's.
+// Roles whose names begin with the marker's hold what else a later run must know.
 //
 // The target keeps root, the user that the command logs in as, and whatever the operator manages.
 
 import { Buffer } from 'node:buffer'
+import { createHash } from 'node:crypto'
 import { equalBytes } from '../../../../lib/bytes.ts'
 import { quoteGiven } from '../../../../lib/config/config.ts'
 import { hasCode, RaftbaseError } from '../../../../lib/errors.ts'
@@ -12,11 +14,11 @@ import { randomId } from '../../../../lib/prng.ts'
 import { inParallel } from '../../client/bulk/parallel.ts'
 import { fromPermission } from '../../store/apply/request.ts'
 import { type AuthState, type Permission, ROOT_NAME } from '../../store/auth/auth-store.ts'
-import { AUTH, type AuthChangeRpc } from './methods.ts'
+import { AUTH, type AuthChangeRpc, STATUS } from './methods.ts'
 import { currentRevision } from './pages.ts'
 import type { Report } from './progress.ts'
 import type { Side } from './side.ts'
-import { readUsers } from './snapshot-users.ts'
+import { readUsers, type SnapshotUsers } from './snapshot-users.ts'
 
 type Users = Pick<AuthState, 'users' | 'roles'>
 type User = AuthState['users'][number]
@@ -29,6 +31,8 @@ const SHARED_ROLES = ['raftbase-compact', 'raftbase-password']
 /** Adding a user costs the target a bcrypt hash. */
 const CHANGES_AT_ONCE = 4
 const READS_MAX = 5
+/** These versions of etcd check no permissions for changes to users while they are fenced. */
+const UNGUARDED_VERSION = /^3\.[45]\./
 
 export class UserCopy {
   readonly #source: Side
@@ -39,6 +43,7 @@ export class UserCopy {
   /** The source's auth revision before its last snapshot. etcd 3.4 does not tell it. */
   #revision: number | undefined
   #wanted: Users = { users: [], roles: [] }
+  #isSourceEtcd = false
   #held: Users | undefined
   #targetState: AuthState | undefined
   /** The source's users that are not copied. */
@@ -63,7 +68,23 @@ export class UserCopy {
   }
 
   async isUnfinished(): Promise<boolean> {
-    return (await this.#target.call(AUTH.roleList, {})).roles.includes(this.#marker)
+    return (await this.#markers()).includes(this.#marker)
+  }
+
+  /** Records that this move is a way back, which lifts the target's fence. */
+  markWayBack(): Promise<void> {
+    return this.#change(AUTH.roleAdd, { name: `${this.#marker}-back` })
+  }
+
+  async isMarkedWayBack(): Promise<boolean> {
+    return (await this.#markers()).includes(`${this.#marker}-back`)
+  }
+
+  /** If the fence will let anyone change the source's users, no run copies a change after this. */
+  async pinIfUnguarded(): Promise<void> {
+    if (!this.#isSourceEtcd) return
+    const { version } = await this.#source.call(STATUS, {})
+    if (UNGUARDED_VERSION.test(version)) await this.#change(AUTH.roleAdd, { name: this.#pin() })
   }
 
   /** Copies everything but the users' roles. All refusals come before the first change. */
@@ -96,12 +117,33 @@ export class UserCopy {
   async finish(): Promise<void> {
     if (this.#held === undefined) await this.stage({ replaces: true })
     await this.#apply({ withRoles: true })
-    await this.#change(AUTH.roleDelete, { role: this.#marker })
+    // The marker sorts first, so it never outlasts the pin.
+    for (const role of await this.#markers()) await this.#change(AUTH.roleDelete, { role })
+  }
+
+  async #markers(): Promise<string[]> {
+    const { roles } = await this.#target.call(AUTH.roleList, {})
+    return roles.filter((role) => role.startsWith(this.#marker)).toSorted()
+  }
+
+  #pin(): string {
+    // In a snapshot of etcd, every change moves the password revisions of all users.
+    const users = this.#wanted.users.map((user) => ({ ...user, passwordRevision: 0 }))
+    const text = JSON.stringify([users, this.#wanted.roles])
+    const digest = createHash('sha256').update(text).digest('hex')
+    return `${this.#marker}-users-${digest.slice(0, 32)}`
+  }
+
+  async #mustMatchPin(): Promise<void> {
+    const pin = (await this.#markers()).find((role) => role.startsWith(`${this.#marker}-users-`))
+    if (pin === undefined || pin === this.#pin()) return
+    const sentence = `the source's users or roles have changed since it was fenced, and a fenced etcd 3.4 or 3.5 lets any client change them, so they were not copied: check the source's users, passwords and roles, run "etcdctl role delete ${pin}" against the target to accept them, and run the command again`
+    throw new RaftbaseError('CONDITION_FAILED', sentence)
   }
 
   async #readSource(): Promise<void> {
     const target = (this.#targetState ??= await this.#read(this.#target))
-    this.#held ??= this.#movable(target, [this.#marker, ...SHARED_ROLES])
+    this.#held ??= this.#movable(target, SHARED_ROLES)
     this.#revision = await authRevisionOf(this.#source)
     const source = await this.#read(this.#source)
     if (source.isEnabled && !target.isEnabled) {
@@ -109,7 +151,9 @@ export class UserCopy {
         'the source requires a login, and the target would let anyone in: enable authentication there first, with spec.auth or "etcdctl auth enable"'
       throw new RaftbaseError('CONDITION_FAILED', sentence)
     }
+    this.#isSourceEtcd = source.isEtcd === true
     this.#wanted = this.#movable(source, [])
+    await this.#mustMatchPin()
     const copied = byName(this.#wanted.users)
     this.skipped = source.users.map(({ name }) => name).filter((name) => !copied.has(name))
     const declared = target.users.find((user) => copied.has(user.name) && this.#isManaged(user))
@@ -118,7 +162,7 @@ export class UserCopy {
     throw new RaftbaseError('CONDITION_FAILED', sentence)
   }
 
-  async #read(side: Side): Promise<AuthState> {
+  async #read(side: Side): Promise<SnapshotUsers> {
     // A snapshot holds what one member has applied, and this read makes that member catch up.
     await currentRevision(side)
     return readUsers(side, (text) => this.#report({ type: 'warning', text }))
@@ -134,6 +178,7 @@ export class UserCopy {
       users: users.filter((user) => !keptUsers.includes(user.name) && !this.#isManaged(user)),
       roles: roles.filter(({ name }) => {
         if (name === ROOT_NAME || keptRoles.includes(name)) return false
+        if (name.startsWith(this.#marker)) return false
         return !this.#isRaftbase || !OPERATOR_ROLE.test(name)
       }),
     }

@@ -9,6 +9,7 @@ import {
   USER_ROLE_PREFIX,
 } from '../../../../operator/src/api/users.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { freePorts } from '../../../support/free-ports.ts'
 import {
   ACCEPTED,
   DENIED,
@@ -96,6 +97,11 @@ async function startWriter(servers: readonly Server[]) {
   return { written, stop, reaches }
 }
 
+async function isUnguarded(source: Server): Promise<boolean> {
+  const { version } = await (await rootOf(source)).ask('Maintenance/Status')
+  return OTHER === 'etcd' && /^3\.[45]\./.test(version as string)
+}
+
 async function shopKeysOf(server: Server): Promise<string[]> {
   const range = { key: SHOP_KEYS[1], range_end: SHOP_KEYS[2] }
   const { kvs } = await (await rootOf(server)).ask('KV/Range', range)
@@ -161,8 +167,9 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     await expectSwitched(target, source)
   })
 
-  test('copies the changes to users that are made behind the fence', async () => {
+  test('copies the changes to users that are made behind the fence', async ({ skip }) => {
     const { source, target } = await startWithUsers()
+    skip(await isUnguarded(source), 'this etcd lets anyone make them')
     const root = await rootOf(source)
     const running = await pausedAt('the source is fenced', source, target, ...MOVE)
     expect([await tryWrite(source), await tryWrite(target)]).toEqual([FENCED, DENIED])
@@ -173,6 +180,30 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     expect(await tryWrite(target)).toBe(WRONG_PASSWORD)
     expect(await tryWrite(target, 'shop', 'changed')).toBe(ACCEPTED)
     expect(await tryWrite(target, 'late')).toBe(ACCEPTED)
+  })
+
+  test('no run copies a change to users behind the fence of etcd 3.4 or 3.5', async ({ skip }) => {
+    const { source, target } = await startWithUsers()
+    skip(!(await isUnguarded(source)), 'this source checks permissions behind the fence')
+    const [sourceRoot, targetRoot] = [await rootOf(source), await rootOf(target)]
+    const refusal = 'lets any client change'
+    const running = await pausedAt('the source is fenced', source, target, ...MOVE)
+    await sourceRoot.addUser('late', [SHOP_KEYS])
+    running.signal('SIGCONT')
+    const { code, stderr } = await running.ended
+    expect([code, stderr]).toEqual([1, expect.stringContaining(refusal)])
+    await expect(move(source, target)).rejects.toThrow(refusal)
+    expect(await tryWrite(source)).toBe(ACCEPTED)
+    expect(await tryWrite(target, 'late')).toBe(WRONG_PASSWORD)
+
+    await targetRoot.ask('Auth/RoleDelete', { role: /role delete ([\w-]+)/.exec(stderr)![1] })
+    await (await pausedAt('the target has taken over', source, target, ...MOVE)).kill()
+    await sourceRoot.ask('Auth/UserGrantRole', { user: 'late', role: 'root' })
+    await expect(move(source, target)).rejects.toThrow(refusal)
+    await sourceRoot.ask('Auth/UserRevokeRole', { name: 'late', role: 'root' })
+    await move(source, target)
+    expect(await tryWrite(target, 'late')).toBe(ACCEPTED)
+    expect(await targetRoot.ask('Auth/RoleList')).toMatchObject({ roles: ['late', 'shop'] })
   })
 
   test('after kill -9 at each stage, at most one store takes writes, and a rerun ends the move', async () => {
@@ -265,6 +296,45 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     expect(await tryWrite(target)).toBe(ACCEPTED)
     await move(target, source)
     expect([await tryWrite(source), await tryWrite(target)]).toEqual([ACCEPTED, FENCED])
+  })
+
+  test('a way back that fails after it was killed fences the old store again', async () => {
+    const { source, target } = await startWithUsers()
+    await move(source, target)
+    await (await pausedAt('copying the cluster', target, source, ...MOVE)).kill()
+    const root = await rootOf(source)
+    await root.ask('KV/Put', { key: 'early' })
+    await expect(move(target, source)).rejects.toThrow('add --overwrite')
+    expect(await root.try('KV/Put', { key: 'late' })).toBe(FENCED)
+    expect(await tryWrite(target)).toBe(ACCEPTED)
+    await move(target, source, { overwrites: true })
+    expect([await tryWrite(source), await tryWrite(target)]).toEqual([ACCEPTED, FENCED])
+    expect(await root.ask('Auth/RoleList')).toMatchObject({ roles: ['shop'] })
+  })
+
+  test('the way back revokes the leases that have ended since the move', async () => {
+    const [source, target] = await startBoth(OTHER, 'raftbase')
+    for (const ID of [7n, 8n]) {
+      await source.client.grant({ ID, TTL: 600n })
+      await source.client.put({ key: `leased/${ID}`, lease: ID })
+    }
+    await run(source, target, { moves: true })
+    await target.client.revoke(7n)
+    await target.client.put({ key: 'leased/7' })
+    await run(target, source, { moves: true })
+    expect(await source.client.leases()).toEqual([8n])
+    await expectSwitched(target, source)
+  })
+
+  test('a rerun waits for an absent target, and then says that the source is fenced', async () => {
+    const [source, target] = await startBoth(OTHER, 'raftbase')
+    await (await pausedAt('the source is fenced', source, target, '--move')).kill()
+    const absent = { url: `http://127.0.0.1:${(await freePorts(1))[0]}` }
+    const beganMs = performance.now()
+    await expect(run(source, absent, { moves: true, timeoutMs: 7000 })).rejects.toThrow(
+      /does not answer.*source is fenced.*etcdctl alarm disarm/,
+    )
+    expect(performance.now() - beganMs).toBeGreaterThan(7000)
   })
 
   test("leaves the operator's users and roles in the target as they are", async () => {
