@@ -134,7 +134,7 @@ describe.each(EARLIER)('from the definition %s', (earlier) => {
   let specs: readonly Json[] = []
   let warnedEarlier: unknown
   // The operator may be upgraded before the definition of a recent release is.
-  const isRecent = EARLIER.slice(-2).includes(earlier)
+  const isRecent = EARLIER.indexOf(earlier) >= EARLIER.indexOf('0.5.0')
 
   /** Validates in a dry run, so that no invalid field is tolerated because it is already stored. */
   const isTaken = async (spec: Json): Promise<ApiResponse> =>
