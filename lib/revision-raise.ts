@@ -15,8 +15,8 @@ const REVISIONS_PER_MS = 39
 const MICROSECONDS_PER_MS = 1000
 /** A time after the year 2200 comes from a wrong clock. */
 const TIME_MS_MAX = 7_258_118_400_000
-/** The source counts as at least this old, even if the clock of the restore is behind. */
-const AGE_MS_MIN = 1000
+/** The source counts as this old if the clock of the restore is behind its time. */
+const ASSUMED_AGE_MS = 1000
 /** Every restore raises the revision beyond this. Writes never reach it, but five recoveries do. */
 const RAISED_REVISION_MIN = 5_000_000_000_000
 /** Every restore by the microsecond clock raises the revision beyond this. */
@@ -78,7 +78,7 @@ function revisionAbove(
   { nowMs, perMs }: { readonly nowMs: number; readonly perMs: number },
 ): number {
   const sourceMs = isDated(timeMs) ? timeMs : EPOCH_MS
-  const reached = revisionAt(Math.max(nowMs, sourceMs + AGE_MS_MIN), perMs)
+  const reached = revisionAt(nowMs >= sourceMs + 1 ? nowMs : sourceMs + ASSUMED_AGE_MS, perMs)
   if (!isDated(timeMs) && revision < reached) return reached
   // A store that is ahead of the clock, by fast writes or -bump-revision, stays ahead by as much.
   return reached + Math.max(0, revision - revisionAt(sourceMs, perMs))

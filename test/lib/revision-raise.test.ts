@@ -45,6 +45,14 @@ describe.each([
     expect(Number.isSafeInteger(second)).toBe(true)
   })
 
+  test('a recovery just after a write stays below a restore just after that', () => {
+    const backup = { revision: 24, timeMs: NOW_MS - DAY_MS, revisionClock }
+    const revision = raised({ ...backup, nowMs: NOW_MS }) + 1
+    const first = recovered({ revision, timeMs: NOW_MS + 100, nowMs: NOW_MS + 200 })
+    expect(first).toBeGreaterThan(revision)
+    expect(raised({ ...backup, nowMs: NOW_MS + 300 })).toBeGreaterThan(first)
+  })
+
   test('a machine whose clock was reset goes by the time of the backup', () => {
     const revision = raised({ revision: 24, revisionClock, nowMs: NOW_MS - DAY_MS })
     const raise = revisionRaiseOf({ revision, timeMs: NOW_MS, nowMs: 0 })
