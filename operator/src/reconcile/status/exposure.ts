@@ -27,10 +27,7 @@ export function exposureNotices(model: Model): Notice[] {
 function missingAddress({ cluster }: Model): string | undefined {
   if (cluster.loadBalancerHosts?.length !== 0) return undefined
   const { name, namespace } = cluster.metadata
-  return (
-    `the load balancer has no address yet: see why with kubectl -n ${namespace} describe service ` +
-    `${clientServiceName(name)}, or set spec.services.client.type to NodePort`
-  )
+  return `the load balancer has no address yet: see why with \`kubectl describe service ${clientServiceName(name)} -n ${namespace}\`, or set spec.services.client.type to NodePort`
 }
 
 function uncoveredAddress(
