@@ -54,7 +54,7 @@ export function freezeOf(
 /** Describes the alarm CORRUPT if the leader reports it. Any volume may then be the last good one. */
 export function corruptAlarmOf(leader: MemberView | undefined): string | undefined {
   if (leader?.report?.alarms.includes('CORRUPT') !== true) return undefined
-  return 'the alarm CORRUPT is raised: no member is restarted, removed or replaced until it is disarmed'
+  return 'the alarm CORRUPT is raised, by damage or by a move to another cluster: writes are refused, and no member is restarted, removed or replaced until it is disarmed'
 }
 
 /** True if the name and ID fit a member of this cluster, at any size. */
