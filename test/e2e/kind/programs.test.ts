@@ -15,7 +15,7 @@ import { hasS3Server, S3_SERVER } from '../../support/s3-server.ts'
 import { printDiagnostics } from '../support/diagnostics.ts'
 import { asDocumented } from '../support/drills.ts'
 import { bringImage, documented, EtcdPrograms, PROGRAMS } from '../support/etcd-programs.ts'
-import { kubectl } from '../support/kubectl.ts'
+import { apply, kubectl } from '../support/kubectl.ts'
 import { PodProcess } from '../support/pod-process.ts'
 import { deleteNamespaces, ProductionCluster, secretFields } from '../support/production.ts'
 import { identities } from '../support/raft-cluster.ts'
@@ -46,6 +46,8 @@ function validity(ageDays: number, daysLeft: number) {
 }
 
 async function applyManifest(): Promise<void> {
+  const secret = { metadata: { name: 'apisix-password' }, stringData: { password: 'of APISIX' } }
+  await apply(PROD, { apiVersion: 'v1', kind: 'Secret', ...secret })
   const placed = users.map((user) => ({ ...user, secret: { namespace: TEAM } }))
   await store.apply({ ca, users: placed, antiAffinity: 'Preferred' })
   await store.says('UsersReady', 'UsersApplied')
