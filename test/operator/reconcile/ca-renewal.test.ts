@@ -147,6 +147,12 @@ describe("a self-signed CA in its owner's Secret", () => {
     expect(scene.secrets.objects.get('company')).toBe(original)
   })
 
+  test('limits the validity that the status names', async () => {
+    const scene = await built(0, createCa({ commonName: 'brief', ...days(0, 30) }))
+    const day = new Date(START_MS + 30 * DAY_MS).toISOString().slice(0, 10)
+    expect(await scene.condition()).toContain(`valid until ${day}`)
+  })
+
   test('takes a renewal from whoever writes the Secret, but no older or expired certificate', async () => {
     const scene = await built(601)
     const renewed = redateCa(CA, days(700, 1600))

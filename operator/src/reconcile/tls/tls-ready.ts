@@ -57,7 +57,6 @@ function issued(model: Model): TlsFinding {
   const refusal = whyNoRotation(model)
   if (refusal !== undefined) return { ...base, reason: 'RotationRefused', message: refusal }
   const until = certificateStatuses(model)
-    .filter(({ role }) => role !== 'authority')
     .map(({ notAfter }) => notAfter)
     .toSorted()[0]
   const rest =
