@@ -1,4 +1,4 @@
-// What the operator tells the members of a cluster that has a NodePort or a load balancer, so that
+// The operator gives these settings to the members of a cluster that has a NodePort or a load balancer, so that
 // they can tell callers outside Kubernetes from those inside (docs/internals/decisions/network.md#0206).
 
 import { isRecord } from '../record.ts'

@@ -14,7 +14,7 @@ import type { State } from './state.ts'
 /** Tells the skipped revisions from those whose records were trimmed. */
 export interface SkipRecord {
   isSkipped(revision: number): boolean
-  /** Of two raises with no write between them, only this shows where the first one has ended. */
+  /** Returns true where a raise has ended, which no write shows if another raise follows it. */
   endsRun(revision: number): boolean
 }
 
