@@ -37,6 +37,7 @@ const WARM_UP_SECONDS = 15
 const REWRITES = { keyCount: 100, valueBytes: 50_000, writes: 8000 }
 /** This is longer than the five minutes for which all history is kept. */
 const REST_SECONDS = 480
+const HOUR_SECONDS = 3600
 const LIMIT_MIB = 512
 const OWN_MIB = 100
 const SESSIONS_MAX = 200_000
@@ -280,4 +281,50 @@ const SESSIONS: Measure = {
   },
 }
 
-export const COST_MEASURES: readonly Measure[] = [MEMBERS, REQUESTS, HISTORY, SESSIONS]
+const ONE_ARENA = { MALLOC_ARENA_MAX: '1' }
+/** Each figure of `cost-hour` has the environment that the manual suggests for it. */
+const HOUR_ENVIRONMENTS = {
+  defaultMb: {},
+  oneArenaMb: ONE_ARENA,
+  smallYoungMb: { ...ONE_ARENA, NODE_OPTIONS: '--max-semi-space-size=8' },
+}
+
+/** Returns the anonymous memory of the leading instance. */
+async function serveForAnHour({ programs, cluster }: ProgramSide, bench: Bench): Promise<number> {
+  const ports = await freePorts(programs.length)
+  await Promise.all(programs.map((program, i) => ask(program, 'listen', ports[i]!)))
+  const visitors = new Visitors(ports, USER_COUNT)
+  await visitors.logIn()
+  const pace = { perSecond: REQUESTS_PER_SECOND, latencies: new Histogram() }
+  await visitors.readPages(bench.scaled(HOUR_SECONDS), pace)
+  const statuses = await currentStatuses(cluster!.members)
+  return memoryOf(programs[statuses.findIndex(({ isLeader }) => isLeader)]!.pid!).anonymousMb
+}
+
+/** This load needs little CPU, so all clusters run together, and there is one run of each. */
+const HOUR: Measure = {
+  name: 'cost-hour',
+  minutes: 62,
+  figures: {
+    defaultMb: { title: "The leader's memory after an hour of requests", unit: 'MiB' },
+    oneArenaMb: { title: 'The same with `MALLOC_ARENA_MAX=1`', unit: 'MiB' },
+    smallYoungMb: { title: 'The same with that and `--max-semi-space-size=8`', unit: 'MiB' },
+  },
+  async run(bench) {
+    const samples = releasesOf(bench).map(async (release) => {
+      const all = Object.entries(HOUR_ENVIRONMENTS)
+      const values = (release.name === 'raftbase' ? all : all.slice(0, 1)).map(([figure, env]) =>
+        withInstances(
+          bench,
+          { ...release, optionsOf: () => ({ env }) },
+          async (side) => [figure, await serveForAnHour(side, bench)] as const,
+        ),
+      )
+      return [{ values: Object.fromEntries(await Promise.all(values)) }]
+    })
+    const measured = await Promise.all(samples)
+    return COST_SIDES.map((_, side) => measured[side] ?? [])
+  },
+}
+
+export const COST_MEASURES: readonly Measure[] = [MEMBERS, REQUESTS, HISTORY, SESSIONS, HOUR]

@@ -22,6 +22,7 @@ const METHOD = `* **Sides.** Instances are three programs with discovery, the de
 * **Opening** counts from before the package is loaded, in a new cluster, with a warm compile cache (\`NODE_COMPILE_CACHE\`).
 * **Requests** arrive 20 times a second in an open loop, after 15 seconds of warm-up. Each has a rolling session and a rate limit, and
   reads a cache that misses once in ten times. The CPU time includes what the processes would use when idle.
+* **An hour** of those requests runs once, without a memory limit. The figure is the anonymous memory of the whole program.
 * **Rewrites** write 100 keys of 50 KB until 400 MB are written. The figure is the anonymous memory that they have added after a rest
   of eight minutes, without a memory limit, in one run. etcd keeps its history in a file.
 * **Sessions** have 1 KB, and are added until the store refuses one. Each instance has a container's limit, and holds 100 MiB of other

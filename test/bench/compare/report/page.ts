@@ -60,11 +60,11 @@ requests per second receive ten times as many for a minute. They keep their full
 within 0.25 s and 99% within 0.77 s. This is the slower of two rounds, measured on raftbase 0.7.0.`
 
 const COMMANDS = `\`\`\`sh
-make bench                                    # every measure, in about three hours
+make bench                                    # every measure, in about four hours
 make bench ONLY=puts-4k,mix                   # replaces these results and keeps the others
 make bench ONLY=app                           # the library beside Redis, in about two hours
 make bench ONLY=instances PREVIOUS=DIR        # three instances with discovery, in about 50 minutes
-make bench ONLY=cost PREVIOUS=DIR             # what a small store costs, in about 50 minutes, as root
+make bench ONLY=cost PREVIOUS=DIR             # what a small store costs, in about two hours, as root
 make bench ONLY=app-reads PAIRS=3 SECONDS=5   # one of its loads, in short runs
 npx node test/bench/compare/main.ts --help    # lists the measures and the flags for tuning
 \`\`\`
