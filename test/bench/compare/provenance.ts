@@ -25,8 +25,10 @@ const git = (...args: string[]) =>
   execFileSync('git', args, { cwd: REPOSITORY, encoding: 'utf8', timeout: 30_000 }).trim()
 
 function describeVersion(): string {
-  const isAhead = /^## Unreleased$/m.test(readFileSync(resolve(REPOSITORY, 'CHANGELOG.md'), 'utf8'))
-  return isAhead ? `${VERSION} with the changes for the next release` : VERSION
+  const changelog = readFileSync(resolve(REPOSITORY, 'CHANGELOG.md'), 'utf8')
+  if (!/^## Unreleased$/m.test(changelog)) return VERSION
+  const isReleased = changelog.includes(`\n## ${VERSION} (`)
+  return `${VERSION} ${isReleased ? 'with the changes for the next release' : 'before its release'}`
 }
 
 function describeCommit(): string {

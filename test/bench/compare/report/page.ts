@@ -105,20 +105,19 @@ function table(rows: readonly Row[]): string {
 }
 
 /** In a noisy measure, the median of the ratios and the ratio of the medians may disagree. */
-function isEtcdAhead({ ratio, unit, medians: [ours = 0, theirs = 0] }: Row): boolean {
-  return (
-    ratio !== undefined && (ratio.median < 1 || (unit === '/s' ? ours < theirs : ours > theirs))
-  )
+function signsThatEtcdIsAhead({ ratio, unit, medians: [ours = 0, theirs = 0] }: Row): number {
+  if (ratio === undefined) return 0
+  return Number(ratio.median < 1) + Number(unit === '/s' ? ours < theirs : ours > theirs)
 }
 
 function whereEtcdIsAhead(rows: readonly Row[]): string {
-  const behind = rows.filter(isEtcdAhead)
+  const behind = rows.filter((row) => signsThatEtcdIsAhead(row) > 0)
   if (behind.length === 0) return 'No row of the table has etcd ahead.'
   const items = behind.map((row) => {
     const [ours, theirs] = formatMedians(row)
-    const share = row.ratio!.median > 1 ? 'most pairs, so the two are level' : 'some pairs'
-    const overlap = row.ratio!.max > 1 ? ` raftbase was ahead in ${share}.` : ''
-    return `* ${row.title}: etcd ${theirs}, raftbase ${ours}.${overlap}`
+    const overlap = row.ratio!.max > 1 ? ' raftbase was ahead in some pairs.' : ''
+    const level = ' The medians and the pairs disagree, so the two are level.'
+    return `* ${row.title}: etcd ${theirs}, raftbase ${ours}.${signsThatEtcdIsAhead(row) === 1 ? level : overlap}`
   })
   return items.join('\n')
 }

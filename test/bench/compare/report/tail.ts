@@ -27,6 +27,10 @@ export function tailSection(results: readonly TailResult[]): string {
     METHOD,
     ...(results.some(({ measure }) => measure.startsWith('holds')) ? [HOLDS] : []),
     ...new Set(results.map(({ machine }) => `* Machine: ${machine}.`)),
+    ...[...Map.groupBy(results, ({ systems }) => systems.join('; '))].map(
+      ([systems, own]) =>
+        `* Versions: ${systems} (\`${own.map(({ measure }) => measure).join('`, `')}\`).`,
+    ),
     ...(missing.length > 0 ? [`* Not measured: \`${missing.join('`, `')}\`.`] : []),
   ]
   const tables = results.map((result) => result.tables)
