@@ -96,6 +96,7 @@ function readSlice(
 }
 
 function isIndexed(state: State, slab: Slab, word: number): boolean {
-  const location = state.locate(slab.key(word))
+  // A view of a slab's resizable buffer would deoptimize the search that every put uses.
+  const location = state.locate(slab.key(word).slice())
   return location >= 0 && state.log.slabOf(location) === slab && state.log.wordOf(location) === word
 }

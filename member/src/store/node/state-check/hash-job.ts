@@ -3,8 +3,12 @@
 import type { Clock, TimerHandle, Timers } from '../../../../../lib/clock.ts'
 import type { Slices } from '../../mvcc/store.ts'
 
-const SLICE_MS = 2
-const PAUSE_MS = 8
+/** Slices are short, because a call takes several turns on two members and all members hash at once. */
+const SLICE_MS_MIN = 0.25
+const SLICE_MS_MAX = 2
+const PAUSE_MS = 2
+/** A busy member's pauses last longer. Its slices grow with them, so that the hash keeps its pace. */
+const SLICE_PER_PAUSE = SLICE_MS_MIN / PAUSE_MS
 /** A longer slice means that the process was suspended, which costs no processor time. */
 const CHARGED_MS_MAX = 100
 /** Resting this many times as long as the work took keeps the average below 2 % of a core. */
@@ -14,7 +18,7 @@ interface HashJobOptions {
   readonly slices: Slices<string>
   readonly clock: Clock
   readonly timers: Timers
-  /** While this holds, slices follow each other without a pause. */
+  /** While this holds, slices are long and follow each other without a pause. */
   readonly isUrgent: () => boolean
   readonly onHash: (hash: string) => void
   readonly onFailure: (error: unknown) => void
@@ -24,6 +28,7 @@ export class HashJob {
   readonly #options: HashJobOptions
   #pause: TimerHandle | undefined
   #workedMs = 0
+  #sliceEndMs = 0
   #isRunning = true
 
   /** Takes the first slice at once, because that fixes the state to be hashed. */
@@ -63,8 +68,10 @@ export class HashJob {
   #work(): void {
     const { slices, clock, timers, isUrgent, onHash } = this.#options
     const startMs = clock.monotonicMs()
+    const earnedMs = isUrgent() ? SLICE_MS_MAX : (startMs - this.#sliceEndMs) * SLICE_PER_PAUSE
+    const endMs = startMs + Math.min(SLICE_MS_MAX, Math.max(SLICE_MS_MIN, earnedMs))
     let step = slices.next()
-    while (step.done !== true && clock.monotonicMs() - startMs < SLICE_MS) step = slices.next()
+    while (step.done !== true && clock.monotonicMs() < endMs) step = slices.next()
     this.#charge(startMs)
     if (step.done === true) {
       this.#isRunning = false
@@ -74,6 +81,7 @@ export class HashJob {
   }
 
   #charge(startMs: number): void {
-    this.#workedMs += Math.min(CHARGED_MS_MAX, this.#options.clock.monotonicMs() - startMs)
+    this.#sliceEndMs = this.#options.clock.monotonicMs()
+    this.#workedMs += Math.min(CHARGED_MS_MAX, this.#sliceEndMs - startMs)
   }
 }

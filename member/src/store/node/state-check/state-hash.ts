@@ -11,7 +11,7 @@ import type { ClientSessionsState } from '../../../wire/state.gen.ts'
 /** Raise this whenever the hash of an unchanged state changes. */
 export const STATE_HASH_VERSION = 1
 
-const SLICE_RECORDS = 250
+const SLICE_RECORDS = 20
 
 /**
  * Hashes the state as it is at the first slice. Later compactions free no memory until the

@@ -140,3 +140,26 @@ test('a job works in slices, asks for a rest of over 50 times its work, and can 
   job.cancel()
   expect(machine.maintain(1000)).toBe(false)
 })
+
+test.each([
+  { member: 'an idle member', lateMs: 0, isUrgent: false, sliceMs: 0.25 },
+  { member: 'a member whose timers are 6 ms late', lateMs: 6, isUrgent: false, sliceMs: 1 },
+  { member: 'a member that was suspended', lateMs: 5000, isUrgent: false, sliceMs: 2 },
+  { member: 'a member whose compaction waits', lateMs: 0, isUrgent: true, sliceMs: 2 },
+])('a slice on $member takes $sliceMs ms', ({ lateMs, isUrgent, sliceMs }) => {
+  const timers = new ManualTimers()
+  const turns: (() => void)[] = []
+  timers.endOfTurn = (callback) => void turns.push(callback)
+  function* endless(): Slices<string> {
+    for (;;) yield timers.block(1 / 16)
+  }
+  const unexpected = (what: unknown) => expect.unreachable(String(what))
+  const options = { clock: timers, timers, onHash: unexpected, onFailure: unexpected }
+  const job = new HashJob({ ...options, slices: endless(), isUrgent: () => isUrgent })
+  turns.shift()!()
+  const beforeMs = job.restMs
+  timers.block(2 + lateMs)
+  if (isUrgent) turns.shift()!()
+  else timers.advance(0)
+  expect((job.restMs - beforeMs) / 70).toBeCloseTo(sliceMs, 1)
+})
