@@ -62,4 +62,4 @@ STOPSIGNAL SIGTERM
 # This checks readiness: the member knows a leader and can serve. Docker only reports the result and restarts nothing.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=20s --retries=3 \
   CMD ["/nodejs/bin/node", "-e", "fetch(process.env.RAFTBASE_READY_URL ?? 'http://127.0.0.1:8080/readyz').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
-ENTRYPOINT ["/nodejs/bin/node", "--max-semi-space-size=8", "--no-parallel-scavenge", "--no-allocation-site-pretenuring", "--heap-growing-percent=100", "--external-memory-accounted-in-global-limit", "--expose-gc", "/app/member/src/entry.js"]
+ENTRYPOINT ["/nodejs/bin/node", "--max-semi-space-size=8", "--no-parallel-scavenge", "--no-allocation-site-pretenuring", "--heap-growing-percent=100", "--no-memory-reducer", "--external-memory-accounted-in-global-limit", "--expose-gc", "/app/member/src/entry.js"]

@@ -8,6 +8,7 @@ const FLAGS = [
   '--no-parallel-scavenge',
   '--no-allocation-site-pretenuring',
   '--heap-growing-percent=100',
+  '--no-memory-reducer',
   '--external-memory-accounted-in-global-limit',
   '--expose-gc',
 ]

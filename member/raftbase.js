@@ -15,6 +15,7 @@ const NODE_FLAGS = [
   '--no-parallel-scavenge',
   '--no-allocation-site-pretenuring',
   '--heap-growing-percent=100',
+  '--no-memory-reducer',
   '--external-memory-accounted-in-global-limit',
   '--expose-gc',
 ]

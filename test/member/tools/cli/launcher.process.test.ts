@@ -6,6 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { NODE_FLAGS, supportedNodeFlags } from '../../../../member/src/tools/cli/dev/members.ts'
+import { killAfterTest } from '../../../support/kill-after-test.ts'
+import { TestProcess } from '../../../support/test-process.ts'
 import { LAUNCHER } from './support.ts'
 
 const REPORT = `process.on('exit', () => console.error(JSON.stringify({
@@ -26,6 +28,21 @@ function launch(flags: readonly string[], options: SpawnSyncOptions = {}): unkno
 
 test('a member gets the flags of the image and keeps its process ID', () => {
   expect(launch([])).toMatchObject({ flags: NODE_FLAGS })
+})
+
+test("a member's flags keep V8 from shrinking the heap by itself", async () => {
+  const program = `let kept = []
+    for (let i = 0; i < 3e6; i++) kept = kept.length > 1e6 ? [] : (kept.push({ i }), kept)
+    console.log('idle')
+    setInterval(() => {}, 60_000)`
+  const soon = ['--gc-memory-reducer-start-delay-ms=100', '--memory-reducer-delay-ms=100']
+  const start = (...flags: readonly string[]) =>
+    killAfterTest(TestProcess.node([...NODE_FLAGS, ...flags, ...soon, '--trace-gc', '-e', program]))
+  const member = start()
+  await member.prints('idle', 'stdout')
+  await start('--memory-reducer').prints('(reduce)', 'stdout')
+  expect(member.stdout).toContain('Mark-Compact')
+  expect(member.stdout).not.toContain('(reduce)')
 })
 
 test("the user's own choice of a flag stays, on the command line or in NODE_OPTIONS", () => {

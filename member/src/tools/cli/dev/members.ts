@@ -26,6 +26,9 @@ export const NODE_FLAGS = [
   '--no-allocation-site-pretenuring',
   // The old generation is collected when it has doubled instead of quadrupled, which takes more CPU.
   '--heap-growing-percent=100',
+  // V8 would shrink the heap after 100 seconds without a full collection, even under load. That
+  // pause is several times as long as an ordinary one, so the member does it only at rest.
+  '--no-memory-reducer',
   // Buffers do not trigger a full collection every 20 MB. Unused ones stay longer, so this needs
   // the next flag.
   '--external-memory-accounted-in-global-limit',
