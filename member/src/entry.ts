@@ -17,13 +17,16 @@ for (const [signal, exitCode] of [
   })
 }
 
-// The image's command line overrides NODE_OPTIONS, so its flag must give way to the user's.
 const SEMI_SPACE = /--max[-_]semi[-_]space[-_]size/
-const { execArgv, execPath, env } = process
-const kept = execArgv.filter((flag) => !SEMI_SPACE.test(flag))
-if (SEMI_SPACE.test(env['NODE_OPTIONS'] ?? '') && kept.length < execArgv.length) {
-  process.execve?.(execPath, [execPath, ...kept, ...process.argv.slice(1)], env)
+const { argv, execArgv, execPath, env } = process
+const kept = execArgv
+  // The image's command line overrides NODE_OPTIONS, so its flag must give way to the user's.
+  .filter((flag) => !SEMI_SPACE.test(flag) || !SEMI_SPACE.test(env['NODE_OPTIONS'] ?? ''))
+  // An archiver does not collect at rest as a member does, so V8 must shrink its heap.
+  .filter((flag) => flag !== '--no-memory-reducer' || argv[2] !== 'archive')
+if (kept.length < execArgv.length) {
+  process.execve?.(execPath, [execPath, ...kept, ...argv.slice(1)], env)
 }
 
 const { main } = await import('./main.ts')
-process.exit(await main(process.argv.slice(2)))
+process.exit(await main(argv.slice(2)))

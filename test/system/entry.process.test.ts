@@ -75,3 +75,12 @@ describe.each(ENTRIES)('the $part', ({ entry }) => {
     expect(execFileSync(process.execPath, argv, options)).toBe(`${first}\n`)
   })
 })
+
+test.each([
+  ['-name=n1', '--no-memory-reducer'],
+  ['archive', '--expose-gc'],
+])("only the member image's archiver lets V8 shrink its heap: %s", (word, first) => {
+  const main = 'export const main = () => void console.log(process.execArgv[0])'
+  const argv = ['--no-memory-reducer', '--expose-gc', ...argumentsOf(ENTRIES[0]!.entry, main), word]
+  expect(execFileSync(process.execPath, argv, { env: {}, encoding: 'utf8' })).toBe(`${first}\n`)
+})
