@@ -261,11 +261,16 @@ const ARCHIVE_FAILURE = {
 const ArchiveSchema = Type.Object(
   {
     lagSeconds: Type.Number({ description: 'The time since the archive last had the whole log.' }),
-    window: Type.Optional(Type.Object({ from: archivePoint, to: archivePoint })),
+    window: Type.Optional(
+      Type.Object(
+        { from: archivePoint, to: archivePoint },
+        { description: 'The newest span in which every point can be restored.' },
+      ),
+    ),
     gapCount: count('Spans that cannot be restored.'),
     needsBase: Type.Boolean({ description: 'The newest log cannot be restored yet.' }),
     sizeBytes: count("Size of the timeline's files."),
-    clockSkewSeconds: Type.Number(),
+    clockSkewSeconds: Type.Number({ description: "The cluster's time minus the archiver's." }),
     failures: Type.Array(Type.Object(ARCHIVE_FAILURE), { description: 'The current failures.' }),
     lastError: Type.Optional(Type.Object({ ...ARCHIVE_FAILURE, time: Type.String() })),
   },
