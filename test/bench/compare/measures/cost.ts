@@ -301,7 +301,7 @@ async function serveForAnHour({ programs, cluster }: ProgramSide, bench: Bench):
   return memoryOf(programs[statuses.findIndex(({ isLeader }) => isLeader)]!.pid!).anonymousMb
 }
 
-/** This load needs little CPU, so all clusters run together, and there is one run of each. */
+/** No time is measured, so all clusters run together, and there is one run of each. */
 const HOUR: Measure = {
   name: 'cost-hour',
   minutes: 62,
