@@ -16,7 +16,7 @@ function conditionsOf(result: Result): readonly string[] {
     `Machine: ${machine}`,
     `Versions: ${systems.join('; ')}`,
     // A measure that runs less often than the others says so in its method.
-    ...(result.samples[0]?.length === pairs
+    ...(pairs > 1 && result.samples[0]?.length === pairs
       ? [`Pairs of runs: ${pairs}, with loads of ${seconds} s`]
       : []),
     ...['raftbase', 'etcd']
