@@ -141,6 +141,8 @@ test('a job works in slices, asks for a rest of over 50 times its work, and can 
   expect(machine.maintain(1000)).toBe(false)
 })
 
+const unexpected = (what: unknown) => expect.unreachable(String(what))
+
 test.each([
   { member: 'an idle member', lateMs: 0, isUrgent: false, sliceMs: 0.25 },
   { member: 'a member whose timers are 6 ms late', lateMs: 6, isUrgent: false, sliceMs: 1 },
@@ -153,7 +155,6 @@ test.each([
   function* endless(): Slices<string> {
     for (;;) yield timers.block(1 / 16)
   }
-  const unexpected = (what: unknown) => expect.unreachable(String(what))
   const options = { clock: timers, timers, onHash: unexpected, onFailure: unexpected }
   const job = new HashJob({ ...options, slices: endless(), isUrgent: () => isUrgent })
   turns.shift()!()
