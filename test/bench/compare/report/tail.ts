@@ -15,7 +15,9 @@ export interface TailResult extends Provenance {
 const METHOD = `* **Puts** of 256 B come on schedule from etcd's Go client, and count from their planned time. Every run starts new clusters, and
   counts from 30 seconds after the start. A compaction follows every 30 seconds, so the figures include the first ones.
 * **Figures** are medians over the pairs of runs. A ratio is raftbase's figure over etcd's, so lower is better here.
-  The bare fsync is a synchronous write of one record at the same rate, which no store can beat.`
+  The bare fsync is a synchronous write of one record at the same rate, which no store can beat.
+* **The maximum and p99.9 include the disk's stalls.** A virtual disk can stall every writer for 100 ms or more, for minutes
+  after large deletions. One such stall can decide a run, so compare the pairs.`
 
 const HOLDS = `* **A hold** is the CPU time for which a serving member keeps its event loop from other work. Each kind of work runs in turn beside
   250 puts a second. Explicit collections are those that [return memory](../operate/memory.md#freed-memory).`
