@@ -9,7 +9,7 @@ import fastifySession from '@fastify/session'
 import express from 'express'
 import expressSession from 'express-session'
 import { fastify } from 'fastify'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { SeededPrng } from '../../../../lib/prng.ts'
 import { SessionStore } from '../../../../member/src/sdk/adapters/session/session.ts'
 import { ApplyingMember } from '../../server/etcd-api/applying-member.ts'
@@ -149,6 +149,9 @@ test.each([
   ['express-session', true],
   ['@fastify/session', false],
 ])('under %s with resave %s, a request moves only the deadline', async (library, resave) => {
+  // express-session reads the clock twice, and takes a millisecond between them off originalMaxAge.
+  const now = vi.spyOn(Date, 'now').mockReturnValue(Date.now())
+  onTestFinished(() => now.mockRestore())
   const { store, kv, entries } = storeAt()
   const { visit } = await serve(library, store, resave)
   await visit('/login/ada')
