@@ -99,6 +99,7 @@ export class ClusterLink implements Access {
       credentials: this.credentials,
       timers: SYSTEM_RUNNING_TIMES.timers,
       first: systemPrng().next(FIRST_ENDPOINT_RANGE),
+      areCredentialsRenewed: true,
     })
     this.#channel = channel
     this.#tls.subscribe(() => channel.redirect({ credentials: this.credentials }))

@@ -222,8 +222,12 @@ test('a client takes a new user, password, certificate and CA without a failed r
     .poll(async () => (await statusOf(pod))?.tls?.client)
     .toMatchObject({ certificate: { sha256: sha256.toLowerCase() }, trusts: { length: 2 } })
   await advances()
+
+  // The client connects again before the member trusts its new certificate.
   await voters.kill(member, 'SIGTERM')
-  await startMember(newCa)
+  await startMember(oldCa)
+  await expect.poll(() => member.output).toContain('signed by CN=new')
+  await mount(server, { ca: newCa.certificate, ...leaf(newCa) })
   await advances()
   done.abort()
   await adding
