@@ -11,9 +11,6 @@ export function mustSkip({ call, args }: Step, jobId: string | undefined, lists:
   const has = (state: string, prefix = '') =>
     lists[state]?.some((id) => id.startsWith(prefix)) === true
   switch (call) {
-    // Redis removes a scheduler's waiting job, which stops the scheduler.
-    case 'queue.drain':
-      return has('waiting', 'repeat:')
     // Redis leaves parents behind whose children are in other queues.
     case 'program.obliterate':
       return has('waiting-children')

@@ -137,21 +137,21 @@ export function retryFinished(
   reopen(job, args.state, { isFirst: goesFirst(job, args.lifo) })
 }
 
-/** Returns 1 if more jobs may have finished by `untilMs`. As on Redis, priorities are ignored. */
+/** Returns 1 if more jobs may have finished by `untilMs`. */
 export function retryAllFinished(
   queue: Queue,
   { state, count, untilMs }: { state: Finished; count: number; untilMs: number },
 ): number {
   const jobs = queue.jobsAt(queue.indexUntil(state, untilMs, stepOf(count)))
-  for (const job of jobs) reopen(job, state, { priority: 0 })
+  for (const job of jobs) reopen(job, state, { isFirst: false })
   return Number(jobs.length === stepOf(count))
 }
 
-function reopen(job: Job, state: Finished, place: { isFirst?: boolean; priority?: number }): void {
+function reopen(job: Job, state: Finished, { isFirst }: { isFirst: boolean }): void {
   childRetried(job)
   job.setTexts(state === 'failed' ? { failedReason: undefined } : { returnvalue: undefined })
   job.update({ finishedOn: undefined, processedOn: undefined })
-  makeReady(job, { prev: state, ...place })
+  makeReady(job, { prev: state, isFirst })
 }
 
 function countAttempt(job: Job): void {

@@ -46,10 +46,10 @@ export function promote(queue: Queue, { id }: { id: string }): void {
   endDelay(job)
 }
 
-/** Returns 1 if delayed jobs remain. As on Redis, the jobs do not queue by their priorities. */
+/** Returns 1 if delayed jobs remain. */
 export function promoteJobs(queue: Queue, { count }: { count: number }): number {
   for (const job of queue.jobsAt(queue.index('delayed', stepOf(count))))
-    makeReady(job, { prev: 'delayed', priority: 0 })
+    makeReady(job, { prev: 'delayed' })
   return Math.sign(queue.count('delayed'))
 }
 
