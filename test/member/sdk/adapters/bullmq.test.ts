@@ -65,6 +65,18 @@ test('retryJobs retries each job once, although it fails again before the last s
   expect(attempts).toEqual(jobs.map(() => 2))
 })
 
+test.each([
+  ['retryJobs', 'failed', {}],
+  ['promoteJobs', 'delayed', { delay: 3_600_000 }],
+] as const)('%s queues the jobs by their priorities', async (call, state, options) => {
+  const { queue, worker } = await started(() => Promise.reject(new Error('failed')))
+  for (const priority of [2, 1]) await queue.add('job', {}, { ...options, priority })
+  await expect.poll(() => queue.getJobCountByTypes(state)).toBe(2)
+  await worker.close()
+  await queue[call]()
+  expect((await queue.getPrioritized()).map(({ priority }) => priority)).toEqual([1, 2])
+})
+
 test('a worker whose result does not fit warns, and completes the job once there is space', async () => {
   const warned = Promise.withResolvers<string>()
   const logger = { info() {}, warn: (_: object, message: string) => warned.resolve(message) }
