@@ -25,9 +25,13 @@ test('members reach each other again after any fault, and each message arrives o
     // Queues were full, and snapshots succeeded.
     expect(counts.refused).toBeGreaterThan(0)
     expect(counts.snapshotsTaken).toBeGreaterThan(0)
-    // The fixed seeds also abort snapshots. In another seed, every fault may miss them.
-    if (!ARE_SEEDS_CHOSEN) expect(counts.snapshotsTaken).toBeLessThan(counts.snapshots)
   }
+})
+
+// These seeds are fixed, because in a fresh one every fault may miss the few snapshots.
+test.each([1, 2])('the faults of seed %i abort snapshots', async (seed) => {
+  const { counts } = await mustHold(seed)
+  expect(counts.snapshotsTaken).toBeLessThan(counts.snapshots)
 })
 
 test('the same seed gives the same run', async () => {
