@@ -40,7 +40,7 @@ export interface RaiseTime {
 
 /** The revision and time are those of the state that is restored. */
 export interface RaiseInputs extends DatedRevision, RaiseTime {
-  /** The ends of all timelines of the archive, which the restore must exceed too. */
+  /** The ends of the archive's timelines, which the restore must exceed too. */
   readonly archiveEnds?: readonly DatedRevision[] | undefined
 }
 

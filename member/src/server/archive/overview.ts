@@ -9,8 +9,8 @@ import { Buffer } from 'node:buffer'
 import type { Clock } from '../../../../lib/clock.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { BackupFailure, isFailure } from '../backup/failure.ts'
-import { currentTimelines, successorsOf } from './ancestry.ts'
-import { type Timeline, timelinesOf } from './catalog.ts'
+import { currentTimelines, endOf, successorsOf } from './ancestry.ts'
+import { type Position, type Timeline, timelinesOf } from './catalog.ts'
 import { listEach } from './listing.ts'
 import type { Archive } from './log-file.ts'
 import type { ListedFile } from './ports.ts'
@@ -24,6 +24,11 @@ interface Index {
   /** The index counts only while this timeline, which continues all of the others, has a base. */
   readonly current: string
   readonly superseded: readonly string[]
+  /**
+   * The ends of superseded timelines that exceed the revision of `current`, as after a hand-over.
+   * They are unknown if this is absent, as from 0.7.0, until a survey rebuilds the index.
+   */
+  readonly higherEnds?: readonly Position[] | undefined
   /** The time at which an archiver last listed every folder. */
   readonly surveyedAtMs: number
 }
@@ -60,6 +65,14 @@ export class Overview {
     return (await store.list('')).filter(({ name }) => !name.startsWith('index-'))
   }
 
+  /** A revision that exceeds these ends exceeds the end of every timeline. */
+  async highestEnds(): Promise<readonly Position[]> {
+    const listing = await this.list()
+    const hidden = this.#used === undefined ? [] : this.#used.higherEnds
+    if (hidden === undefined) return timelinesOf(await this.#options.store.list('')).map(endOf)
+    return [...timelinesOf(listing).map(endOf), ...hidden]
+  }
+
   async surveyedAtMs(): Promise<number | undefined> {
     return (await this.#indexIn((await this.#options.store.listFolders?.()) ?? []))?.surveyedAtMs
   }
@@ -88,9 +101,12 @@ export class Overview {
     const found = listed.filter((one) => successorsOf(one, listed).length > 0)
     if (current === undefined || others.length > 0 || found.length < SUPERSEDED_MIN) return
     const nowMs = Math.floor(clock.wallMs())
+    const earlierEnds = before === undefined ? [] : before.higherEnds
+    const { revision } = endOf(current)
     const index: Index = {
       current: current.name,
       superseded: [...(before?.superseded ?? []), ...found.map(({ name }) => name)],
+      higherEnds: earlierEnds?.concat(found.map(endOf)).filter((end) => end.revision > revision),
       surveyedAtMs: before?.surveyedAtMs ?? nowMs,
     }
     const folder = `index-${nowMs}`

@@ -7,11 +7,14 @@ import type { LoadedBackup } from '../backup/reading.ts'
 import { describeState } from '../../store/node/snapshots/restore.ts'
 import { endOf } from './ancestry.ts'
 import { listTimelines } from './listing.ts'
+import type { Overview } from './overview.ts'
 import { loadPoint, type ReplayOptions } from './replay.ts'
 import type { RestorePoint } from './restore-plan.ts'
 
+/** An `overview` spares a request for each superseded timeline. */
 export async function loadAsBackup(
   options: ReplayOptions & { readonly point: RestorePoint },
+  overview?: Overview,
 ): Promise<LoadedBackup> {
   const { stateMachine, timeline, clusterId } = await loadPoint(options)
   const { appliedIndex: raftIndex, appliedTerm: raftTerm, store } = stateMachine
@@ -34,6 +37,7 @@ export async function loadAsBackup(
     featureLevel: stateMachine.level,
     authEnabled: stateMachine.auth.isEnabled,
   }
-  const archiveEnds = (await listTimelines(options.store)).map(endOf)
+  const archiveEnds =
+    (await overview?.highestEnds()) ?? (await listTimelines(options.store)).map(endOf)
   return { snapshot: { stateMachine, description, archiveEnds }, contents }
 }

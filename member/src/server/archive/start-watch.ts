@@ -26,8 +26,8 @@ interface WatchOptions extends Archive {
 export class StartWatch {
   /** This is set if the last look has failed. */
   failure: BackupFailure | undefined
+  readonly overview: Overview
   readonly #options: WatchOptions
-  readonly #overview: Overview
   #seen: { readonly digest: string; readonly atMs: number } | undefined
   /** True if the storage has failed since the last new file, so that the file's age says little. */
   #hasFailed = false
@@ -39,7 +39,7 @@ export class StartWatch {
 
   constructor(options: WatchOptions) {
     this.#options = options
-    this.#overview = new Overview(options)
+    this.overview = new Overview(options)
   }
 
   /** The time of the last listing that differed from the one before. */
@@ -56,7 +56,7 @@ export class StartWatch {
     this.failure = undefined
     try {
       const storageNowMs = isQuiet && !this.#hasFailed ? await store.nowMs?.() : undefined
-      const listing = await this.#overview.list()
+      const listing = await this.overview.list()
       const digest = digestOf(listing)
       if (digest !== this.#seen?.digest) {
         this.#seen = { digest, atMs: clock.monotonicMs() }
@@ -78,7 +78,7 @@ export class StartWatch {
 
   /** Rejects if the archive differs from the last look, except in files that name this cluster. */
   async mustBeUnchanged(clusterId: string): Promise<void> {
-    const others = (await this.#overview.list()).filter(({ name }) => !name.includes(clusterId))
+    const others = (await this.overview.list()).filter(({ name }) => !name.includes(clusterId))
     if (digestOf(others) === this.#seen?.digest) return
     const remedy = 'stop the cluster that writes to it'
     throw new BackupFailure('INTERRUPTED', 'the archive is still being written', { remedy })

@@ -5,7 +5,11 @@ import { expect, test } from 'vitest'
 import { credentialsFrom } from '../../../../member/src/server/discovery/secret.ts'
 import { BackupFailure } from '../../../../member/src/server/backup/failure.ts'
 import { currentTimelines, endOf } from '../../../../member/src/server/archive/ancestry.ts'
-import { nameOf as fileNameOf, noteOf } from '../../../../member/src/server/archive/catalog.ts'
+import {
+  nameOf as fileNameOf,
+  noteOf,
+  timelinesOf,
+} from '../../../../member/src/server/archive/catalog.ts'
 import { decideStart, DEPLOY_MS_MAX } from '../../../../member/src/server/archive/decide-start.ts'
 import {
   type Deployment,
@@ -17,6 +21,7 @@ import {
   decideOwnership,
   type StorePhase,
 } from '../../../../member/src/server/archive/decide-ownership.ts'
+import { seal } from '../../../../member/src/server/archive/sealed-file.ts'
 import { StartWatch } from '../../../../member/src/server/archive/start-watch.ts'
 import { MemoryArchive } from '../../../support/memory-archive.ts'
 import { ArchiveRig, LogOnlyCluster } from './archive-rig.ts'
@@ -29,9 +34,9 @@ const idOf = (n: number): string => String(n).padStart(16, '0')
 const nameOf = (n: number): string => `${idOf(n)}-1`
 
 /** Returns an archive in which each timeline has ended, and was restored as the next. */
-function chainOf(length: number): MemoryArchive {
+function chainOf(length: number, firstRevision = 2): MemoryArchive {
   const names = Array.from({ length }, (_, n) => {
-    const stem = `${nameOf(n)}/${idOf(n + 2)}-t${n}-r${n + 2}`
+    const stem = `${nameOf(n)}/${idOf(n + 2)}-t${n}-r${n === 0 ? firstRevision : n + 2}`
     const own = ['base', 'live', 'ready', 'end'].map((kind) => `${stem}-${idOf(n)}.${kind}`)
     return n === length - 1 ? own : [...own, `${stem}-${idOf(n + 1)}.child`]
   })
@@ -251,6 +256,28 @@ test('the index spares the listing of 1,000 timelines, and counts only while it 
   expect(await startOf(damaged)).toBe(nameOf(1000))
   lose(store, new RegExp(`^${nameOf(1000)}`))
   expect(await startOf(store)).toBe(nameOf(999))
+})
+
+test('the index hides no end that exceeds the current one, even if 0.7.0 wrote it', async () => {
+  const store = chainOf(6, 900)
+  let nowMs = NOW_MS
+  const overview = new Overview({ store, keys: [], clock: { ...clock, wallMs: () => ++nowMs } })
+  const revisions = async () => {
+    const ends = await new Overview({ store, keys: [], clock }).highestEnds()
+    return ends.map(({ revision }) => revision)
+  }
+  const extend = async () => overview.maybeExtend(timelinesOf(await overview.list()))
+  await overview.maybeExtend(store.timelines.slice(0, 3))
+  await extend()
+  expect(await revisions()).toEqual([7, 900])
+
+  const name = `index-${++nowMs}/superseded`
+  const old = { current: nameOf(2), superseded: [nameOf(0), nameOf(1)], surveyedAtMs: NOW_MS }
+  await store.write(name, seal([Buffer.from(JSON.stringify(old))], { name, keys: [] }))
+  await extend()
+  expect(await revisions()).toEqual([900, 3, 4, 5, 6, 7])
+  await overview.rebuild(store.timelines)
+  expect(await revisions()).toEqual([7, 900])
 })
 
 test('deleting timelines leaves the next start as it was, or is refused', async () => {

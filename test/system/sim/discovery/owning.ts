@@ -306,7 +306,9 @@ export const OWNING = {
       await sites.stop(group)
       platform.destroy(...group)
     }
-    platform.expect(`${counts.join()} do not grow`, Math.max(...counts) <= counts[1]! + 20)
+    // The index is extended at every second start, so each end of the series needs several.
+    const [early, late] = [Math.max(...counts.slice(2, 6)), Math.max(...counts.slice(-4))]
+    platform.expect(`${counts.join()} do not grow`, late <= early + 4)
     await platform.rules.checkWrites((await sites.open(sites.add()))[0].member!)
   },
 } satisfies Record<string, Scenario>

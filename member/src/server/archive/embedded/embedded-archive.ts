@@ -181,7 +181,7 @@ export class EmbeddedArchive {
     const options = this.#replay(timeline, end.index, { signal })
     signal.addEventListener('abort', abort)
     try {
-      return await Promise.race([loadAsBackup(options), aborted.promise])
+      return await Promise.race([loadAsBackup(options, this.#watch.overview), aborted.promise])
     } finally {
       signal.removeEventListener('abort', abort)
     }

@@ -85,7 +85,7 @@ export interface LoadedSnapshot {
   readonly description: SnapshotDescription
   /** This estimates the size of the state as a snapshot, if the file has another format. */
   readonly importedBytes?: number
-  /** For a point of an archive, these are the ends of all its timelines. */
+  /** For a point of an archive, these include the highest ends of its timelines. */
   readonly archiveEnds?: readonly DatedRevision[]
 }
 
