@@ -105,7 +105,7 @@ const STEPS: ReadonlySet<string> = new Set<keyof Commands>([
 ])
 
 export const RULES: Rules = {
-  // This must rise with every change to a command, except for fields that older rules may ignore.
+  // This must rise with every change to a command, unless older rules may ignore the change.
   version: 1,
   growthOf(draft, command, nowMs) {
     const queue = new Queue(draft, command.queue, nowMs)
