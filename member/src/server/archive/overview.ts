@@ -7,6 +7,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { Clock } from '../../../../lib/clock.ts'
+import { isAheadOfClock } from '../../../../lib/revision-raise.ts'
 import type { Logger } from '../../../../lib/telemetry/logger.ts'
 import { BackupFailure, isFailure } from '../backup/failure.ts'
 import { currentTimelines, endOf, successorsOf } from './ancestry.ts'
@@ -25,8 +26,8 @@ interface Index {
   readonly current: string
   readonly superseded: readonly string[]
   /**
-   * The ends of superseded timelines that exceed the revision of `current`, as after a hand-over.
-   * They are unknown if this is absent, as from 0.7.0, until a survey rebuilds the index.
+   * The ends of superseded timelines that are ahead of `current` or of the revision clock. They are
+   * unknown if this is absent, as from 0.7.0, until a survey rebuilds the index.
    */
   readonly higherEnds?: readonly Position[] | undefined
   /** The time at which an archiver last listed every folder. */
@@ -82,9 +83,10 @@ export class Overview {
     return this.#maybeWrite(listed, this.#used)
   }
 
-  /** Records a survey of all timelines, and discards an index that hides a history. */
+  /** Records a survey of all timelines, and discards an index that could hide a history. */
   async rebuild(all: readonly Timeline[]): Promise<void> {
-    if (currentTimelines(all).length > 1) await this.discard()
+    const isWorthKeeping = supersededIn(all).length >= SUPERSEDED_MIN
+    if (currentTimelines(all).length > 1 || !isWorthKeeping) await this.discard()
     else if ((await this.surveyedAtMs()) !== undefined) await this.#maybeWrite(all, undefined)
   }
 
@@ -98,15 +100,16 @@ export class Overview {
   async #maybeWrite(listed: readonly Timeline[], before: Index | undefined): Promise<void> {
     const { store, keys, clock, log } = this.#options
     const [current, ...others] = currentTimelines(listed)
-    const found = listed.filter((one) => successorsOf(one, listed).length > 0)
+    const found = supersededIn(listed)
     if (current === undefined || others.length > 0 || found.length < SUPERSEDED_MIN) return
     const nowMs = Math.floor(clock.wallMs())
     const earlierEnds = before === undefined ? [] : before.higherEnds
-    const { revision } = endOf(current)
+    const isHigher = (end: Position): boolean =>
+      end.revision > endOf(current).revision || isAheadOfClock(end, nowMs)
     const index: Index = {
       current: current.name,
       superseded: [...(before?.superseded ?? []), ...found.map(({ name }) => name)],
-      higherEnds: earlierEnds?.concat(found.map(endOf)).filter((end) => end.revision > revision),
+      higherEnds: earlierEnds?.concat(found.map(endOf)).filter(isHigher),
       surveyedAtMs: before?.surveyedAtMs ?? nowMs,
     }
     const folder = `index-${nowMs}`
@@ -143,6 +146,10 @@ export class Overview {
     this.#read = { folder, index }
     return index
   }
+}
+
+function supersededIn(timelines: readonly Timeline[]): Timeline[] {
+  return timelines.filter((one) => successorsOf(one, timelines).length > 0)
 }
 
 function fileIn(folder: string): string {

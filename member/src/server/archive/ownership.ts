@@ -94,7 +94,9 @@ export class Ownership {
     if (found !== undefined) return found
     this.isChosen = all.some((one) => namedBy(one, 'handOver').includes(name))
     await this.#markPredecessors(all, head)
-    if (isNew && this.#options.isContinuable) await this.overview.maybeExtend(all)
+    // A chosen store may take the name of its expired timeline, which the index still hides.
+    if (this.isChosen) await this.overview.discard()
+    else if (isNew && this.#options.isContinuable) await this.overview.maybeExtend(all)
     return timelineOf(name, [])
   }
 

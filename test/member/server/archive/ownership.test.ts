@@ -258,6 +258,44 @@ test('the index spares the listing of 1,000 timelines, and counts only while it 
   expect(await startOf(store)).toBe(nameOf(999))
 })
 
+/** Writes an index as 0.7.0 does. */
+function addOldIndex(store: MemoryArchive, atMs: number, index: object): Promise<unknown> {
+  const name = `index-${atMs}/superseded`
+  const content = Buffer.from(JSON.stringify({ ...index, surveyedAtMs: atMs }))
+  return store.write(name, seal([content], { name, keys: [] }))
+}
+
+test('a chosen store is not hidden under the name of its expired timeline', async () => {
+  const rig = await ArchiveRig.started({}, [], OWN)
+  await rig.write(1)
+  rig.process.kill()
+  const { store, timeline } = rig
+  const options = { store, keys: [], clock }
+  addSuccessor(rig, 1, OWN.deployment[0]!)
+  await addOldIndex(store, NOW_MS, { current: nameOf(1), superseded: [timeline.name] })
+  lose(store, new RegExp(`^${timeline.name}`))
+  await handOver(options, timeline.name)
+  const write = store.write.bind(store)
+  const wasIndexed: boolean[] = []
+  store.write = async (name, chunks) => {
+    if (name.startsWith(timeline.name))
+      wasIndexed.push((await new Overview(options).surveyedAtMs()) !== undefined)
+    return write(name, chunks)
+  }
+  await rig.start([], OWN)
+  await rig.pass(10_000)
+  expect(new Set(wasIndexed)).toEqual(new Set([false]))
+  const listed = timelinesOf(await new Overview(options).list())
+  expect(currentTimelines(listed).map(({ name }) => name)).toEqual([timeline.name])
+})
+
+test('a survey discards an index that hides the current timeline', async () => {
+  const store = chainOf(2)
+  await addOldIndex(store, NOW_MS, { current: nameOf(0), superseded: [nameOf(1)] })
+  await new Overview({ store, keys: [], clock }).rebuild(store.timelines)
+  expect(await startOf(store)).toBe(nameOf(1))
+})
+
 test('the index hides no end that exceeds the current one, even if 0.7.0 wrote it', async () => {
   const store = chainOf(6, 900)
   let nowMs = NOW_MS
@@ -271,9 +309,7 @@ test('the index hides no end that exceeds the current one, even if 0.7.0 wrote i
   await extend()
   expect(await revisions()).toEqual([7, 900])
 
-  const name = `index-${++nowMs}/superseded`
-  const old = { current: nameOf(2), superseded: [nameOf(0), nameOf(1)], surveyedAtMs: NOW_MS }
-  await store.write(name, seal([Buffer.from(JSON.stringify(old))], { name, keys: [] }))
+  await addOldIndex(store, ++nowMs, { current: nameOf(2), superseded: [nameOf(0), nameOf(1)] })
   await extend()
   expect(await revisions()).toEqual([900, 3, 4, 5, 6, 7])
   await overview.rebuild(store.timelines)
