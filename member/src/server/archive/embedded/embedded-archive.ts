@@ -205,7 +205,8 @@ export class EmbeddedArchive {
       // A store that has seen the claim waits for it, and would collide with the next attempt
       // again. An abandoned restore therefore withdraws its claim, which lets that store go on.
       await this.#options.store.remove([nameOf(timeline, claim)]).catch((err: unknown) => {
-        this.#options.log.info({ err }, 'the claim of an abandoned restore stays in the archive')
+        const cause = err instanceof BackupFailure ? { detail: err.message } : { err }
+        this.#options.log.info(cause, 'the claim of an abandoned restore stays in the archive')
       })
       throw error
     }
