@@ -34,9 +34,9 @@ const idOf = (n: number): string => String(n).padStart(16, '0')
 const nameOf = (n: number): string => `${idOf(n)}-1`
 
 /** Returns an archive in which each timeline has ended, and was restored as the next. */
-function chainOf(length: number, firstRevision = 2): MemoryArchive {
+function chainOf(length: number, revisionOf = (n: number) => n + 2): MemoryArchive {
   const names = Array.from({ length }, (_, n) => {
-    const stem = `${nameOf(n)}/${idOf(n + 2)}-t${n}-r${n === 0 ? firstRevision : n + 2}`
+    const stem = `${nameOf(n)}/${idOf(n + 2)}-t${n}-r${revisionOf(n)}`
     const own = ['base', 'live', 'ready', 'end'].map((kind) => `${stem}-${idOf(n)}.${kind}`)
     return n === length - 1 ? own : [...own, `${stem}-${idOf(n + 1)}.child`]
   })
@@ -297,7 +297,7 @@ test('a survey discards an index that hides the current timeline', async () => {
 })
 
 test('the index hides no end that exceeds the current one, even if 0.7.0 wrote it', async () => {
-  const store = chainOf(6, 900)
+  const store = chainOf(6, (n) => (n === 0 ? 900 : n + 2))
   let nowMs = NOW_MS
   const overview = new Overview({ store, keys: [], clock: { ...clock, wallMs: () => ++nowMs } })
   const revisions = async () => {
@@ -314,6 +314,14 @@ test('the index hides no end that exceeds the current one, even if 0.7.0 wrote i
   expect(await revisions()).toEqual([900, 3, 4, 5, 6, 7])
   await overview.rebuild(store.timelines)
   expect(await revisions()).toEqual([7, 900])
+})
+
+test('the index hides no end that is ahead of the revision clock', async () => {
+  const store = chainOf(3, (n) => (n === 0 ? 2 : 9e13 + n))
+  const overview = new Overview({ store, keys: [], clock })
+  await overview.maybeExtend(store.timelines)
+  const ends = await overview.highestEnds()
+  expect(ends.map(({ revision }) => revision)).toEqual([9e13 + 2, 9e13 + 1])
 })
 
 test('deleting timelines leaves the next start as it was, or is refused', async () => {
