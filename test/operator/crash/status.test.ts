@@ -97,6 +97,20 @@ test('a full outage is NoQuorum, even while Kubernetes shows running pods', asyn
   expect(world.status.problem).toBe('Unobserved')
 })
 
+// Without the count there is no quorum margin, on which the critical alert depends.
+test.for([
+  ['the first two volumes are lost', NAMES.slice(0, 2), true],
+  ['no pod runs', NAMES, false],
+] as const)('the voters are still counted when %s', async ([, names, withVolume]) => {
+  const world = await idle()
+  for (const name of names) {
+    if (!withVolume) world.kubernetes.unschedulable.add(name)
+    world.kubernetes.lose(name, { withVolume })
+  }
+  await world.runSteps(120)
+  expect(world.status).toMatchObject({ phase: 'NoQuorum', votingMembers: 3 })
+})
+
 test('a container that is slow to start is not reported as an update', async () => {
   const world = await idle()
   world.kubernetes.containers.isSlow = false

@@ -93,7 +93,7 @@ export function deriveStatus(model: Model): RaftClusterStatus {
     replicas: observed.pods.length,
     readyReplicas,
     updatedReplicas: updated,
-    votingMembers: votingMembersOf(model),
+    votingMembers: votingMembersOf(model, findings),
     selector: selectorText(name),
     version: versionOf(members) ?? (mayNotAsk ? cluster.status.version : undefined),
     rollbackVersion: model.versions.rollback,
@@ -418,15 +418,20 @@ function operationOf(model: Model): OperationStatus | undefined {
 
 /**
  * The count is omitted while members stop or start for hibernation, because alerts compare it with
- * the healthy members.
+ * the healthy members. For the same reason, the roster supplies it when a majority is known to be
+ * lost and no member can.
  */
-function votingMembersOf(model: Model): number | undefined {
+function votingMembersOf(model: Model, findings: readonly Finding[]): number | undefined {
   const { electorate, members, hibernatedReplicas } = model
   if (hibernatedReplicas !== undefined && !electorate.serves) return undefined
-  const source = electorate.leader?.member ?? members.find(({ report }) => report !== undefined)
-  const configuration = source?.report?.configuration
-  if (configuration === undefined || configuration.length === 0) return undefined
-  return configuration.filter(({ role }) => role === 'voter').length
+  // A member on a blank volume reports an empty configuration.
+  const configuration = [electorate.leader?.member, ...members]
+    .map((member) => member?.report?.configuration ?? [])
+    .find(({ length }) => length > 0)
+  if (configuration !== undefined)
+    return configuration.filter(({ role }) => role === 'voter').length
+  const isLost = !model.isDeleting && findings.some(({ reason }) => reason === 'QuorumLost')
+  return isLost ? electorate.voters : undefined
 }
 
 function epochOf({ members, cluster }: Model): number | undefined {
