@@ -17,7 +17,7 @@ const NOT_OF_A_CLUSTER = ['raftbase.programs', 'raftbase.operator']
 
 /** Returns the contents of the generated file. */
 export function alertsModule(): string {
-  const groups = parse(readFileSync(ALERTS, 'utf8')) as readonly Group[]
+  const { groups } = parse(readFileSync(ALERTS, 'utf8')) as { groups: readonly Group[] }
   const own = groups.filter(({ name }) => !NOT_OF_A_CLUSTER.includes(name))
   return [
     '// Generated from charts/raftbase-operator/files/alerts.yaml by operator/generate-alerts.ts: make generate.',

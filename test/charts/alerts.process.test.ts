@@ -2,11 +2,10 @@
 // Needs promtool on the PATH.
 
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { parse } from 'yaml'
 import { DEADLINE_MS } from '../support/eventually.ts'
 import { CHART } from '../support/helm.ts'
 import { hasPrograms } from '../support/tools.ts'
@@ -100,10 +99,9 @@ const SUCCESS = { code: 0, said: expect.stringContaining('SUCCESS') }
 function runPromtool(input_series: readonly object[], query: object) {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-alerts-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
-  const groups: unknown = parse(readFileSync(join(CHART, 'files/alerts.yaml'), 'utf8'))
   const tests = [{ interval: '1m', input_series, promql_expr_test: [query] }]
-  writeFileSync(join(directory, 'rules.json'), JSON.stringify({ groups }))
-  writeFileSync(join(directory, 'test.json'), JSON.stringify({ rule_files: ['rules.json'], tests }))
+  const rule_files = [join(CHART, 'files/alerts.yaml')]
+  writeFileSync(join(directory, 'test.json'), JSON.stringify({ rule_files, tests }))
   const ran = spawnSync('promtool', ['test', 'rules', 'test.json'], {
     cwd: directory,
     encoding: 'utf8',

@@ -42,9 +42,9 @@ function text(...path: readonly string[]): string {
   return readFileSync(join(...path), 'utf8')
 }
 
-const RULES = (
-  parse(text(FILES, 'alerts.yaml')) as readonly { readonly rules: readonly Rule[] }[]
-).flatMap(({ rules }) => rules)
+const RULES = (parse(text(FILES, 'alerts.yaml')) as { groups: { rules: Rule[] }[] }).groups.flatMap(
+  ({ rules }) => rules,
+)
 const DASHBOARDS = ['cluster', 'fleet'].map(
   (name) => JSON.parse(text(FILES, 'dashboards', `${name}.json`)) as Dashboard,
 )

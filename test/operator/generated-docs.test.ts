@@ -88,7 +88,7 @@ function alertPart({ for: duration, labels, annotations }: Alert): readonly stri
 }
 
 function alertParts(): Parts {
-  const groups = parse(readChart('files/alerts.yaml')) as readonly { rules: readonly Alert[] }[]
+  const { groups } = parse(readChart('files/alerts.yaml')) as { groups: { rules: Alert[] }[] }
   const alerts = groups.flatMap(({ rules }) => rules)
   return Object.fromEntries(alerts.map((rule) => [rule.alert, alertPart(rule)]))
 }

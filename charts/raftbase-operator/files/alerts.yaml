@@ -1,6 +1,7 @@
 # Alerts on the metrics of docs/reference/metrics.md, with the labels that this chart's PodMonitors give them. In the operator's metrics,
 # `namespace` and `name` identify a RaftCluster. In a member's metrics, `namespace`, `pod` and `raftbase_cluster` identify it.
 # The chart replaces `docs` in each runbook_url with its docsUrl.
+groups:
 - name: raftbase.clusters
   rules:
     - alert: RaftbaseNoQuorum

@@ -64,7 +64,6 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  groups:
-    {{- $docs := .Values.docsUrl | default "docs" | trimSuffix "/" }}
-    {{- .Files.Get "files/alerts.yaml" | replace "runbook_url: docs/" (printf "runbook_url: %s/" $docs) | nindent 4 }}
+  {{- $docs := .Values.docsUrl | default "docs" | trimSuffix "/" }}
+  {{- .Files.Get "files/alerts.yaml" | replace "runbook_url: docs/" (printf "runbook_url: %s/" $docs) | nindent 2 }}
 {{- end }}

@@ -20,12 +20,12 @@ test('the rules are those of the chart: make generate', () => {
       new URL('../../../charts/raftbase-operator/files/alerts.yaml', import.meta.url),
       'utf8',
     ),
-  ) as readonly { readonly name: string }[]
+  ) as { groups: { name: string }[] }
   expect([
     ...CLUSTER_ALERTS.map(({ name }) => name),
     'raftbase.programs',
     'raftbase.operator',
-  ]).toEqual(chart.map(({ name }) => name))
+  ]).toEqual(chart.groups.map(({ name }) => name))
 })
 
 describe('an expression selects only one cluster', () => {
