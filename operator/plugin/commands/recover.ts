@@ -14,7 +14,7 @@ import type { Command, Invocation } from '../command.ts'
 import { Failure, isFailure, orFailure } from '../failure.ts'
 import { OUTPUT_FLAG } from '../flags.ts'
 import type { KubeApi } from '../kube/api.ts'
-import { describeRecovery, planRecovery } from '../status/recovery.ts'
+import { describeRecovery, planRecovery, type RecoveryPlan } from '../status/recovery.ts'
 import { WAIT_FLAGS, waitFor, waitMsOf } from '../wait.ts'
 
 export const RECOVER: Command = {
@@ -42,6 +42,22 @@ export const RECOVER: Command = {
 const ATTEMPTS_MAX = 5
 const ENDS: readonly string[] = ['Completed', 'Refused', 'Cancelled']
 
+/** People copy the last command in an outage, so it never gives up the archive's writes unasked. */
+function nextStepOf(plan: RecoveryPlan, survivor: string | undefined, where: string): string[] {
+  if (plan.hasArchiveMore && survivor === undefined) {
+    return [
+      'Nothing was changed. Restore the archive with the command above.',
+      `To give up its writes instead, add --survivor ${plan.survivor}.`,
+    ]
+  }
+  const choice = survivor === undefined ? '' : ` --survivor ${survivor}`
+  const loss = plan.hasArchiveMore ? ' and give up the writes that only the archive has' : ''
+  return [
+    `Nothing was changed. To recover${loss}:`,
+    `  kubectl raftbase recover ${plan.name} ${where}${choice} --accept-data-loss`,
+  ]
+}
+
 async function run(invocation: Invocation): Promise<number> {
   const { api, name, flags, output } = invocation
   const timeoutMs = waitMsOf(flags)
@@ -52,10 +68,7 @@ async function run(invocation: Invocation): Promise<number> {
   if (format === undefined)
     await output.lines(describeRecovery(plan, { nowMs: api.nowMs(), width: output.width }))
   if (!flags.isSet('accept-data-loss')) {
-    const choice = survivor || plan.hasArchiveMore ? ` --survivor ${plan.survivor}` : ''
-    const command = `kubectl raftbase recover ${plan.name} ${api.where}${choice} --accept-data-loss`
-    if (format === undefined)
-      await output.lines(['', 'Nothing was changed. To recover:', `  ${command}`])
+    if (format === undefined) await output.lines(['', ...nextStepOf(plan, survivor, api.where)])
     else await output.data(plan, format)
     return EXIT_CLEAN
   }

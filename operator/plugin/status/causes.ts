@@ -16,6 +16,11 @@ export function failingPodOf({ status, members, clients }: Overview): string | u
   return status.failingPod ?? (voter ?? clients.find(({ isReady }) => !isReady) ?? restarted)?.name
 }
 
+export function mayHaveHistory({ members }: Overview): boolean {
+  const answers = members.flatMap(({ answer }) => answer ?? [])
+  return answers.length === 0 || answers.some(({ historyBytes }) => historyBytes !== 0)
+}
+
 export function isQuotaLow({ status, members }: Overview): boolean {
   if (status.lowSpace !== undefined)
     return status.lowSpace.some(({ resource }) => resource === 'Quota')

@@ -174,6 +174,9 @@ function assessUnready(seen: Seen, isUnderWay: boolean): Assessment {
   // A bootstrap only counts its members, and the condition says what each of them waits for.
   const formed = conditionOf(conditions, 'Bootstrapped')
   const waits = formed?.status === 'False' ? [findingOf(formed, seen)] : []
+  // A rollout may be lowering the memory limit, and the user can still stop it.
+  const quota = conditions?.find(({ reason }) => reason === 'QuotaTooLarge')
+  if (quota !== undefined) waits.push(findingOf(quota, seen))
   const findings = waits.filter((one) => !summary.includes(one.message))
   return { verdict: 'Busy', summary, findings }
 }

@@ -12,7 +12,7 @@ import { counted, type Output, plainText, type Style, spanOf, tableOf, wrap } fr
 import type { MemberOverview, Overview } from './overview.ts'
 import { survivorTable } from './recovery.ts'
 import type { Finding, OverallHealth } from './health.ts'
-import { failingPodOf, isQuotaLow } from './causes.ts'
+import { failingPodOf, isQuotaLow, mayHaveHistory } from './causes.ts'
 
 const HEADLINES: Readonly<Record<OverallHealth, readonly [string, Style]>> = {
   Well: ['is healthy', 'green'],
@@ -112,7 +112,7 @@ function nextSteps(overview: Overview, { where }: ScreenOptions): string[] {
       steps.push(`kubectl describe pod ${failing} ${where}`)
       steps.push(`kubectl logs ${failing} ${where} -c member   # add --previous after a crash`)
     }
-    if (isQuotaLow(overview))
+    if (isQuotaLow(overview) && mayHaveHistory(overview))
       steps.push(`kubectl raftbase compact ${name} ${where}   # drops the history`)
     if (status.survivors?.length)
       steps.push(`kubectl raftbase recover ${name} ${where}   # only shows`)

@@ -16,7 +16,7 @@ import { describeRecovery, planRecovery } from '../../../operator/plugin/status/
 import { assessHealth } from '../../../operator/plugin/status/health.ts'
 import { CONDITION_REASONS } from '../../../operator/src/api/conditions.ts'
 import { readRaftCluster } from '../../../operator/src/api/validate.ts'
-import { failingPodOf, isQuotaLow } from '../../../operator/plugin/status/causes.ts'
+import { failingPodOf, isQuotaLow, mayHaveHistory } from '../../../operator/plugin/status/causes.ts'
 import type { Overview } from '../../../operator/plugin/status/overview.ts'
 
 const NOW = '2026-03-01T10:00:00Z'
@@ -119,6 +119,12 @@ describe('the next steps', () => {
     expect([listed('Volume'), reported(5)].map(isQuotaLow)).toEqual([false, false])
   })
 
+  test('include no compaction without a history', () => {
+    const withHistory = (historyBytes: number) =>
+      overviewOf('Degraded=True/NoSpace', {}, { members: [{ answer: { historyBytes } }] })
+    expect([withHistory(1), withHistory(0)].map(mayHaveHistory)).toEqual([true, false])
+  })
+
   test('name the failing pod, also if the status does not', () => {
     const failing = 'MembersHealthy=False/ApplicationFailing'
     const members = [{ name: 'voter', healthy: true, reason: 'MachineFailed' }]
@@ -179,6 +185,11 @@ describe('the health assessment', () => {
     ],
     ['Busy', `${serves} Ready=True/Healthy`, { observedGeneration: 0 }],
     ['Busy', rolling, rollout],
+    [
+      'Busy QuotaTooLarge',
+      `${rolling} Degraded=True/QuotaTooLarge`,
+      { ...rollout, problem: 'QuotaTooLarge' },
+    ],
     [
       'Busy WaitingForQuorum',
       'Ready=False/Bootstrapping QuorumAvailable=False/NotBootstrapped Bootstrapped=False/WaitingForQuorum',
@@ -265,11 +276,16 @@ describe('a recovery', () => {
     const cluster = lost({ clusterId: 'c1', archive })
     const patch = vi.fn<() => Promise<unknown>>(() => Promise.resolve(cluster))
     const api = { get: () => Promise.resolve(cluster), nowMs: () => nowMs, patch }
-    const output = { width: 80, lines: () => undefined, remark: () => undefined }
-    const run = (args: string) => {
-      const flags = flagsOf('recover', `--accept-data-loss ${args}`)
+    const lines = vi.fn<(lines: string[]) => void>()
+    const output = { width: 80, lines, remark: () => undefined }
+    const run = (args: string, consent = true) => {
+      const flags = flagsOf('recover', `--accept-data-loss=${consent} ${args}`)
       return RECOVER.run({ name: 'demo', flags, api, output } as unknown as Invocation)
     }
+    await run('--wait=false', false)
+    expect(lines.mock.lastCall![0].join()).toMatch(/Restore the archive.*add --survivor demo-1\.$/)
+    await run('--wait=false --survivor demo-1', false)
+    expect(lines.mock.lastCall![0][1]).toContain('give up the writes that only the archive has')
     await expect(run('--wait=false')).rejects.toThrow(/demo-1 lacks: .* --survivor demo-1$/)
     expect(patch).not.toHaveBeenCalled()
     expect(await run('--wait=false --survivor demo-1')).toBe(0)

@@ -114,7 +114,10 @@ function podProblem(observed: Observed, found: MemberEvidence): MemberProblem | 
   const mayBeTied = claim?.phase === 'Bound' && claim.nodeTerms?.length !== 0
   if (pod.reason === 'Unschedulable' && mayBeTied && canMove(observed, found)) {
     // The remedy comes first, because the scheduler's message may be long enough to be cut.
-    const remedy = `it waits until a node that can use its volume accepts it; to give it a new volume elsewhere, run ${moveCommand(observed.cluster, name)}`
+    const lower = message.includes('Insufficient')
+      ? 'if it requests too much, lower spec.resources; '
+      : ''
+    const remedy = `it waits until a node that can use its volume accepts it; ${lower}to give it a new volume elsewhere, run ${moveCommand(observed.cluster, name)}`
     return { reason: pod.reason, message: `${remedy}; the scheduler says: ${message}` }
   }
   return { reason: pod.reason ?? 'PodStarting', message: withNode(observed, pod, message) }
