@@ -46,6 +46,7 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
   'recover a RaftCluster': {
     messages: [
       ['plugin/commands/recover.ts', 'kubectl raftbase recover'],
+      ['plugin/commands/recover.ts', 'Restore the archive'],
       ['reconcile/status/recovery.ts', 'spec.recovery creates'],
       ['api/archive.ts', 'the archive reaches'],
     ],

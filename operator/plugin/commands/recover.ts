@@ -46,8 +46,8 @@ const ENDS: readonly string[] = ['Completed', 'Refused', 'Cancelled']
 function nextStepOf(plan: RecoveryPlan, survivor: string | undefined, where: string): string[] {
   if (plan.hasArchiveMore && survivor === undefined) {
     return [
-      'Nothing was changed. Restore the archive with the command above.',
-      `To give up its writes instead, add --survivor ${plan.survivor}.`,
+      'Nothing was changed.',
+      `Restore the archive with the command above, or give up its writes with --survivor ${plan.survivor}.`,
     ]
   }
   const choice = survivor === undefined ? '' : ` --survivor ${survivor}`

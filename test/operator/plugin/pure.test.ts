@@ -283,7 +283,7 @@ describe('a recovery', () => {
       return RECOVER.run({ name: 'demo', flags, api, output } as unknown as Invocation)
     }
     await run('--wait=false', false)
-    expect(lines.mock.lastCall![0].join()).toMatch(/Restore the archive.*add --survivor demo-1\.$/)
+    expect(lines.mock.lastCall![0].join()).toMatch(/Restore the archive.* --survivor demo-1\.$/)
     await run('--wait=false --survivor demo-1', false)
     expect(lines.mock.lastCall![0][1]).toContain('give up the writes that only the archive has')
     await expect(run('--wait=false')).rejects.toThrow(/demo-1 lacks: .* --survivor demo-1$/)
