@@ -111,6 +111,27 @@ test.for([
   expect(world.status).toMatchObject({ phase: 'NoQuorum', votingMembers: 3 })
 })
 
+test('a full outage counts the voters while a deletion is held', async () => {
+  const world = await idle({ deletionProtection: true })
+  world.deleteCluster()
+  for (const name of NAMES) {
+    world.kubernetes.unschedulable.add(name)
+    world.kubernetes.lose(name, { withVolume: false })
+  }
+  await world.runSteps(120)
+  expect(world.status).toMatchObject({ operation: { step: 'Held' }, votingMembers: 3 })
+})
+
+test('the planned restart of a single member pages nobody', async () => {
+  const world = new ClusterSimulation({ seed: 1, spec: { replicas: 1 }, turnPercent: 100 })
+  await bootstrap(world)
+  world.kubernetes.containers.mayStart = () => false
+  world.change('another version', { version: '0.2.0' })
+  const quorum = () => conditionOf(world.status.conditions, 'QuorumAvailable')?.reason
+  await world.until('it is down', () => quorum() === 'QuorumLost')
+  expect(world.status.votingMembers).toBeUndefined()
+})
+
 test('a container that is slow to start is not reported as an update', async () => {
   const world = await idle()
   world.kubernetes.containers.isSlow = false

@@ -19,7 +19,7 @@ import { clientServiceName, memberUrl, PORTS, serviceUrl } from '../../api/names
 import { isOpenAgainstSpec } from '../steps/auth.ts'
 import { latchesOf } from '../steps/bootstrap.ts'
 import { configEpochOf } from '../operations/configuration.ts'
-import { deletionStep, isRecreating } from '../steps/deletion.ts'
+import { deletionStep, isDeletionHeld, isRecreating } from '../steps/deletion.ts'
 import { findUnprotectedSecret } from '../steps/owners.ts'
 import { absenceOf } from './absence.ts'
 import { archiveOf, isAwaitingFirstBase } from './archive.ts'
@@ -35,6 +35,7 @@ import { applicationProblem, START_SECONDS } from '../facts/application.ts'
 import { secondsSince } from '../facts/time.ts'
 import { applicationStatus, unreadyPrograms } from './application.ts'
 import { recoveryRequired } from './recovery.ts'
+import { isBeingRestarted } from './restarts.ts'
 import { problemOf } from './problem.ts'
 import { rendererStatus } from '../operations/renderer.ts'
 import { updateRevision } from '../operations/revision.ts'
@@ -430,7 +431,10 @@ function votingMembersOf(model: Model, findings: readonly Finding[]): number | u
     .find(({ length }) => length > 0)
   if (configuration !== undefined)
     return configuration.filter(({ role }) => role === 'voter').length
-  const isLost = !model.isDeleting && findings.some(({ reason }) => reason === 'QuorumLost')
+  const isPlanned =
+    (model.isDeleting && !isDeletionHeld(model)) ||
+    (electorate.voters === 1 && members.some((member) => isBeingRestarted(model, member)))
+  const isLost = !isPlanned && findings.some(({ reason }) => reason === 'QuorumLost')
   return isLost ? electorate.voters : undefined
 }
 
