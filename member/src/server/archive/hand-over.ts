@@ -17,6 +17,7 @@ import {
 import { noteOf, type Timeline } from './catalog.ts'
 import { listTimelines } from './listing.ts'
 import type { Archive } from './log-file.ts'
+import { Overview } from './overview.ts'
 import { removeTimeline, writeMark } from './timeline-writer.ts'
 
 type Options = Archive & { readonly clock: Clock }
@@ -37,6 +38,8 @@ export async function handOver(options: Options, wanted: string): Promise<Handed
   const last = branchesOf(all, lineage).findLast((one) => !isUnfinished(one))
   const timeline = chosen?.name ?? nextBranch(lineage, last)
   const replaced = current.filter((one) => one !== chosen)
+  // The index may hide the chosen timeline.
+  await new Overview(options).discard()
   // An earlier choice that has not taken effect yet must not overrule this one later.
   const grants = current.flatMap(({ marks }) => marks.filter(({ kind }) => kind === 'handOver'))
   if (grants.length > 0) await options.store.remove(grants.map(({ name }) => name))

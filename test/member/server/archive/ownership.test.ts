@@ -272,9 +272,10 @@ test('a chosen store is not hidden under the name of its expired timeline', asyn
   const { store, timeline } = rig
   const options = { store, keys: [], clock }
   addSuccessor(rig, 1, OWN.deployment[0]!)
-  await addOldIndex(store, NOW_MS, { current: nameOf(1), superseded: [timeline.name] })
   lose(store, new RegExp(`^${timeline.name}`))
   await handOver(options, timeline.name)
+  // The command of 0.7.0 leaves the index in place.
+  await addOldIndex(store, NOW_MS, { current: nameOf(1), superseded: [timeline.name] })
   const write = store.write.bind(store)
   const wasIndexed: boolean[] = []
   store.write = async (name, chunks) => {
@@ -287,6 +288,14 @@ test('a chosen store is not hidden under the name of its expired timeline', asyn
   expect(new Set(wasIndexed)).toEqual(new Set([false]))
   const listed = timelinesOf(await new Overview(options).list())
   expect(currentTimelines(listed).map(({ name }) => name)).toEqual([timeline.name])
+})
+
+test('a hand-over discards an index that hides the chosen timeline', async () => {
+  const store = chainOf(2)
+  lose(store, /\.child$/)
+  await addOldIndex(store, NOW_MS, { current: nameOf(1), superseded: [nameOf(0)] })
+  await handOver({ store, keys: [], clock }, nameOf(0))
+  expect(await startOf(store)).toBe(nameOf(0))
 })
 
 test('a survey discards an index that hides the current timeline', async () => {
