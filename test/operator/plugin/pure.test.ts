@@ -120,9 +120,10 @@ describe('the next steps', () => {
   })
 
   test('include no compaction without a history', () => {
-    const withHistory = (historyBytes: number) =>
-      overviewOf('Degraded=True/NoSpace', {}, { members: [{ answer: { historyBytes } }] })
-    expect([withHistory(1), withHistory(0)].map(mayHaveHistory)).toEqual([true, false])
+    const overviews = [1, 0].map((historyBytes) =>
+      overviewOf('Degraded=True/NoSpace', {}, { members: [{ answer: { historyBytes } }] }),
+    )
+    expect(overviews.map(mayHaveHistory)).toEqual([true, false])
   })
 
   test('name the failing pod, also if the status does not', () => {
