@@ -16,7 +16,8 @@ import { describeRecovery, planRecovery } from '../../../operator/plugin/status/
 import { assessHealth } from '../../../operator/plugin/status/health.ts'
 import { CONDITION_REASONS } from '../../../operator/src/api/conditions.ts'
 import { readRaftCluster } from '../../../operator/src/api/validate.ts'
-import { failingPodOf, isQuotaLow, mayHaveHistory } from '../../../operator/plugin/status/causes.ts'
+import { failingPodOf, isQuotaLow } from '../../../operator/plugin/status/causes.ts'
+import { screenOf } from '../../../operator/plugin/status/screen.ts'
 import type { Overview } from '../../../operator/plugin/status/overview.ts'
 
 const NOW = '2026-03-01T10:00:00Z'
@@ -120,10 +121,15 @@ describe('the next steps', () => {
   })
 
   test('include no compaction without a history', () => {
-    const overviews = [1, 0].map((historyBytes) =>
-      overviewOf('Degraded=True/NoSpace', {}, { members: [{ answer: { historyBytes } }] }),
-    )
-    expect(overviews.map(mayHaveHistory)).toEqual([true, false])
+    const output = { width: 80, paint: (_style: unknown, text: string) => text }
+    const options = { cluster: clusterWith(''), nowMs: 0, where: '', isVerbose: false, output }
+    const offers = [1, 0].map((historyBytes) => {
+      const answer = { quotaBytes: 100, quotaUsedBytes: 100, historyBytes }
+      const members = [{ name: 'demo-0', answer }]
+      const screen = screenOf(overviewOf('Degraded=True/NoSpace', {}, { members }), options)
+      return screen.join().includes('raftbase compact')
+    })
+    expect(offers).toEqual([true, false])
   })
 
   test('name the failing pod, also if the status does not', () => {
