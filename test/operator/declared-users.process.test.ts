@@ -169,7 +169,7 @@ async function useAdapters(cluster: OpenedCluster, name?: string): Promise<void>
   await sessions.set('id', { cookie: { originalMaxAge: null } })
   expect(await sessions.length()).toBe(1)
   const store = new KeyvRaftbase(cluster, prefixed('cache'))
-  expect(await new Keyv({ store, throwOnErrors: true }).set('a', 1)).toBe(true)
+  expect(await new Keyv({ store }).set('a', 1)).toBe(true)
   await flexibleRateLimiter(cluster, { points: 9, duration: 60, ...prefixed('limits') }).consume(
     'a',
   )

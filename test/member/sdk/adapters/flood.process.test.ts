@@ -1,6 +1,6 @@
 // Floods a small cluster through the cache and a rate limiter, while it stores durable data too.
 
-import { Keyv } from 'keyv6'
+import { Keyv } from 'keyv'
 import { expect, test } from 'vitest'
 import { KeyvRaftbase } from '../../../../member/src/sdk/adapters/keyv/keyv.ts'
 import { flexibleRateLimiter } from '../../../../member/src/sdk/adapters/rate-limit/rate-limit.ts'

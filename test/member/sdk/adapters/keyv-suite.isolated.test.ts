@@ -1,7 +1,7 @@
 // Runs Keyv's published test suite for stores, which is written for Keyv 5. The Makefile explains
 // why it is no ordinary dependency.
 
-import { Keyv } from 'keyv'
+import { Keyv } from 'keyv5'
 import * as vitest from 'vitest'
 import { KeyvRaftbase } from '../../../../member/src/sdk/adapters/keyv/keyv.ts'
 import { Program } from '../program.ts'

@@ -2,8 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createCache } from 'cache-manager'
-import { Keyv as Keyv5, type KeyvStoreAdapter } from 'keyv'
-import { Keyv as Keyv6 } from 'keyv6'
+import { createCache as createCache7 } from 'cache-manager7'
+import { Keyv as Keyv5, type KeyvStoreAdapter } from 'keyv5'
+import { Keyv as Keyv6 } from 'keyv'
 import { describe, expect, test } from 'vitest'
 import { status } from '../../../../member/src/net/grpc/status.ts'
 import { KeyvRaftbase } from '../../../../member/src/sdk/adapters/keyv/keyv.ts'
@@ -148,9 +149,17 @@ test('after too many refused writes to remember, the namespace is deleted', asyn
   expect(await program.keys()).toEqual(['cache/other/a'])
 })
 
-test("cache-manager's wrap computes once, and every time during an outage", async () => {
+/** cache-manager 7 has its own copy of Keyv 5, whose type differs from ours. */
+const manager7 = (keyv: unknown) => createCache7({ stores: [keyv as never], ttl: 60_000 })
+const manager8 = (keyv: Keyv6) => createCache({ stores: [keyv], ttl: 60_000 })
+
+test.each([
+  [7, (store: KeyvRaftbase) => manager7(new Keyv5({ store }))],
+  [8, (store: KeyvRaftbase) => manager8(new Keyv6({ store }))],
+])('cache-manager %i computes once, and every time during an outage', async (_, cacheOn) => {
   const program = new FailingProgram()
-  const cache = createCache({ stores: [new Keyv5({ store: storeOf(program) })], ttl: 60_000 })
+  // The calls below have the same signatures in both versions.
+  const cache = cacheOn(storeOf(program)) as ReturnType<typeof manager8>
   let count = 0
   const wrapped = () => cache.wrap('a', () => ++count)
   expect([await wrapped(), await wrapped()]).toEqual([1, 1])
@@ -160,7 +169,7 @@ test("cache-manager's wrap computes once, and every time during an outage", asyn
   expect(program.logged).toEqual(['the cluster is unavailable, so the cache misses'])
 })
 
-test("cache-manager's del rejects during an outage only if Keyv passes the error on", async () => {
+test("cache-manager 7's del rejects during an outage only if Keyv passes the error on", async () => {
   const program = new FailingProgram()
   const keyvs = [
     new Keyv5({ store: storeOf(program), throwOnErrors: true }),
@@ -169,9 +178,20 @@ test("cache-manager's del rejects during an outage only if Keyv passes the error
     new Keyv6({ store: storeOf(program) }).on('error', () => undefined),
   ]
   program.isDown = true
-  const deletes = keyvs.map((keyv) => createCache({ stores: [keyv as Keyv5] }).del('a'))
+  const deletes = keyvs.map((keyv) => manager7(keyv).del('a'))
   const results = await Promise.all(deletes.map((call) => call.catch(() => 'rejected')))
   expect(results).toEqual(['rejected', true, 'rejected', true])
+})
+
+test("cache-manager 8's del hides an outage, and the entry goes afterwards", async () => {
+  const program = new FailingProgram()
+  const cache = manager8(new Keyv6({ store: storeOf(program) }))
+  await cache.set('a', 1)
+  program.isDown = true
+  expect(await cache.del('a')).toBe(true)
+  await program.recover()
+  expect(await cache.get('a')).toBeUndefined()
+  await expect.poll(() => program.keys()).toEqual([])
 })
 
 test('mistakes are named: a shared store, a foreign key, no serialization, an unknown option', async () => {

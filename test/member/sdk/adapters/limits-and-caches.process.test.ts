@@ -10,7 +10,7 @@ import { Instances } from './support/instances.ts'
 const APP = join(import.meta.dirname, 'support/limited-app.ts')
 const LIMIT = 60
 const LIMITERS = ['express', 'fastify', 'flexible']
-const CACHES = ['manager', 'keyv6']
+const CACHES = ['manager', 'keyv5']
 
 test('counts are exact through a killed leader, and an outage gets quick answers', async () => {
   const instances = await Instances.started(APP, { limit: LIMIT })

@@ -2,7 +2,7 @@
 
 import { fastifyRateLimit } from '@fastify/rate-limit'
 import { fastify } from 'fastify'
-import { Keyv } from 'keyv'
+import { Keyv } from 'keyv5'
 import { expect, test } from 'vitest'
 import { KeyvRaftbase } from '../../../../member/src/sdk/adapters/keyv/keyv.ts'
 import {

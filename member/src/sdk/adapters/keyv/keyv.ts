@@ -249,7 +249,7 @@ export class KeyvRaftbase {
   /**
    * Yields the keys and values of this namespace. Throws while the cluster is unavailable.
    * @example
-   * for await (const [key, value] of keyv.iterator!(keyv.namespace)) console.log(key, value)
+   * for await (const [key, value] of keyv.iterator()) console.log(key, value)
    */
   async *iterator<Value = string>(): AsyncGenerator<(string | Awaited<Value>)[], void> {
     const prefix = this.#prefix

@@ -51,8 +51,6 @@ const DIFFERENCES: Record<string, (side: Side) => Promise<unknown>> = {
     return hours(Date.parse((await store.get('a'))!.cookie!.expires!) - Date.now())
   },
   'Session write': (side) => side.sessions().set('a', {}),
-  'Cache write': async (side) =>
-    JSON.stringify(await (await side.keyv()).setMany([{ key: 'a', value: 1 }])),
   async 'Separate limiters'(side) {
     await (await side.express(HOUR_MS)).increment('a')
     return (await (await side.express(2 * HOUR_MS)).increment('a')).totalHits

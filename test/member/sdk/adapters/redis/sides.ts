@@ -34,7 +34,7 @@ export function raftbaseSide(cluster: Cluster) {
     sessions: (given: SessionStoreOptions = {}) =>
       new SessionStore(cluster, { ...given, ...options }),
     sessionMs: async (id: string) => (await cluster.kv.expiry(prefix + id))?.remainingMs ?? 0,
-    keyv: async () => new Keyv({ store: new KeyvRaftbase(cluster, options), throwOnErrors: true }),
+    keyv: async () => new Keyv({ store: new KeyvRaftbase(cluster, options) }),
     async express(windowMs: number) {
       const store = new limits.ExpressRateLimitStore(cluster, options)
       store.init({ windowMs })
@@ -66,7 +66,11 @@ export function redisSide(url: string): Side {
       const store = new KeyvRedis(url)
       await store.getClient()
       onTestFinished(() => store.disconnect())
-      return new Keyv({ store, namespace: prefix, throwOnErrors: true })
+      const keyv = new Keyv({ store, namespace: prefix })
+      // The first write with a TTL asks for Redis' version, and later calls would overtake it.
+      await keyv.set('first', 1, 60_000)
+      await keyv.delete('first')
+      return keyv
     },
     async express(windowMs) {
       const store = new RedisLimits({ prefix, sendCommand })

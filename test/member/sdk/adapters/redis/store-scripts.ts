@@ -2,6 +2,7 @@
 // scripts avoid only the cases of docs/library/adapters/replacing-redis.md.
 
 import { setImmediate } from 'node:timers/promises'
+import { defined } from '../../../../../lib/defined.ts'
 import type { Prng } from '../../../../../lib/prng.ts'
 import type { Side } from './sides.ts'
 
@@ -79,7 +80,8 @@ function sessions(options: Parameters<Side['sessions']>[0]): Script {
 const keyv: Script = async (side, prng) => {
   const cache = await side.keyv()
   const value = (step: number) => pick(prng, [step, '', null, false, { step }, Buffer.of(step)])
-  const ttl = () => pick(prng, [0, HOUR_MS])
+  // Keyv itself turns a TTL of 0 into deletes that overlap with later calls.
+  const ttl = () => pick(prng, [undefined, HOUR_MS])
   const many = Array.from({ length: 300 }, (_, i) => `other${i}`)
   const some = (key: string) => [...(prng.next(10) === 0 ? many : []), pick(prng, KEYS), key]
   const calls: Calls = {
@@ -89,14 +91,14 @@ const keyv: Script = async (side, prng) => {
     delete: (key) => cache.delete(key),
     getMany: (key) => cache.getMany(some(key)),
     hasMany: (key) => cache.hasMany(some(key)),
-    setMany: async (last, step) => {
-      await cache.setMany(some(last).map((key) => ({ key, value: value(step), ttl: ttl() })))
-    },
-    deleteMany: (key) => cache.deleteMany(some(key)),
+    setMany: (last, step) =>
+      cache.setMany(some(last).map((key) => defined({ key, value: value(step), ttl: ttl() }))),
+    // @keyv/redis returns false for a key that is listed twice, although it has deleted it.
+    deleteMany: (key) => cache.deleteMany([...new Set(some(key))]),
   }
   return play(prng, calls, {
     clear: () => cache.clear(),
-    iterator: async () => Object.fromEntries(await Array.fromAsync(cache.iterator!(undefined))),
+    iterator: async () => Object.fromEntries(await Array.fromAsync(cache.iterator())),
   })
 }
 

@@ -5,8 +5,8 @@ import { createCache } from 'cache-manager'
 import express from 'express'
 import { rateLimit } from 'express-rate-limit'
 import { fastify } from 'fastify'
-import { Keyv as Keyv5 } from 'keyv'
-import { Keyv as Keyv6 } from 'keyv6'
+import { Keyv as Keyv5 } from 'keyv5'
+import { Keyv as Keyv6 } from 'keyv'
 import type * as KeyvAdapter from '../../../../../member/src/sdk/adapters/keyv/keyv.ts'
 import type * as RateLimit from '../../../../../member/src/sdk/adapters/rate-limit/rate-limit.ts'
 import { given, load, port, raftbase, settings } from './instance.ts'
@@ -47,8 +47,8 @@ for (const whenUnavailable of ['allow', 'refuse'] as const) {
 }
 
 const caches = {
-  manager: createCache({ stores: [new Keyv5({ store: new KeyvRaftbase(member) })] }),
-  keyv6: new Keyv6({ store: new KeyvRaftbase(member) }),
+  manager: createCache({ stores: [new Keyv6({ store: new KeyvRaftbase(member) })] }),
+  keyv5: new Keyv5({ store: new KeyvRaftbase(member) }),
 }
 for (const [name, cache] of Object.entries(caches)) {
   app.get(`/${name}/:key`, async ({ params }, out) =>
