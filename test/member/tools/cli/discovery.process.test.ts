@@ -4,11 +4,12 @@ import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { credentialsFrom } from '../../../../member/src/server/discovery/secret.ts'
 import { VERSION } from '../../../../member/src/version.ts'
 import { CHROMIUM, expectText, launch, openPage, screenshot } from '../../server/console/browser.ts'
 import { BUNDLED_MEMBER } from '../../../support/bundled-member.ts'
+import { DEADLINE_MS } from '../../../support/eventually.ts'
 import { killAfterTest } from '../../../support/kill-after-test.ts'
 import { TestProcess } from '../../../support/test-process.ts'
 import { BASE_PORT, newSecret, Platform } from '../../server/discovery/platform.ts'
@@ -48,11 +49,15 @@ test('a lost majority is recovered from the survivor, and a late voter sets its 
   await platform.start(Array.from({ length: 4 }, () => ({ environment: TEMPORARY })))
   const [survivor, ...lost] = await platform.voters()
   const listed = platform.environment
-  const before = JSON.parse(await succeed(platform, 'status -o json'))
+  // On a busy machine, a member's readiness can lapse for a moment.
+  const before = await vi.waitFor(async () => {
+    const shown = JSON.parse(await succeed(platform, 'status -o json'))
+    expect(shown).toMatchObject({ faultTolerance: 1, versions: { [VERSION]: 4 }, problems: [] })
+    expect(shown.members.filter(({ health }: { health: string }) => health !== 'ok')).toEqual([])
+    return shown
+  }, DEADLINE_MS)
   const roles: string[] = before.instances.map(({ role }: { role: string }) => role)
   expect(roles.toSorted()).toEqual(['follower', 'follower', 'leader', 'learner'])
-  expect(before).toMatchObject({ faultTolerance: 1, versions: { [VERSION]: 4 }, problems: [] })
-  expect(before.members.filter(({ health }: { health: string }) => health !== 'ok')).toEqual([])
   expect(await fail(platform, 'recover --yes')).toContain('has a leader')
   // A leader has every acknowledged write, whereas a follower may lack the last ones.
   const { member } = before.instances[platform.all.indexOf(survivor!)]
