@@ -5,10 +5,12 @@ import time
 
 from serving import serve
 
+from urllib.parse import urlsplit
 import etcd3
 
+url = urlsplit(open("/etcd/endpoints").read().split(",")[0])
 client = etcd3.client(
-    host="store-client.default.svc", port=2379, timeout=10,
+    host=url.hostname, port=url.port, timeout=10,
     ca_cert="/etcd/ca.crt", cert_cert="/etcd/tls.crt", cert_key="/etcd/tls.key")
 
 PREFIX = "/python/"
