@@ -214,9 +214,13 @@ export class SimKubernetes {
     }
   }
 
-  /** Binds claims, and releases a deleted claim only once no pod uses it. */
+  /**
+   * Binds claims, and releases a deleted claim only once no pod uses it. As in Kubernetes, a pod
+   * that is not scheduled uses none. In a simulation without nodes, every pod counts as scheduled.
+   */
   #syncClaims(): void {
-    const used = new Set(this.pods().map((pod) => `data-${pod.metadata.name}`))
+    const scheduled = this.pods().filter((pod) => !this.nodes.isUsed || nodeOf(pod) !== undefined)
+    const used = new Set(scheduled.map((pod) => `data-${pod.metadata.name}`))
     for (const claim of this.claims()) {
       const target = this.#target(CLAIMS, claim.metadata.name)
       if (claim.metadata.deletionTimestamp !== undefined && !used.has(claim.metadata.name)) {
