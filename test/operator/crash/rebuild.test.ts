@@ -64,6 +64,15 @@ test.each([
   expect([world.status.bootstrap, world.kubernetes.claims()]).toEqual([undefined, []])
   world.change('an empty cluster', { backup: { archive: { restoreOnCreate: false } } })
   await world.until('it has formed', isOfSize(world, 3))
+  expect(world.store.list(JOBS)).toEqual([])
+})
+
+test('the finished check is deleted before members can form a cluster without the operator', async () => {
+  const world = new ClusterSimulation({ seed: 1, spec: ASKS })
+  world.data.checkResult = { result: 'absent', location: '/backups' }
+  world.createCluster()
+  await world.until('the members may start', () => world.store.find(STATEFUL_SET) !== undefined)
+  expect(world.explain('')).toMatch(/delete jobs demo-restore-check.*apply statefulsets demo/s)
 })
 
 test("a cluster does not lie in wait for another's archive", async () => {

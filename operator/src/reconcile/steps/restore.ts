@@ -58,9 +58,10 @@ export function restoreOf(facts: Facts): Restore {
   const before = cluster.status.restore
   const isBlank = (history === 'none' || history === 'bootstrapping') && statefulSet === undefined
   if (spec === undefined || !isBlank || before?.phase === 'Starting') {
-    // A finished Job would keep the volume from ever being deleted.
-    const actions = statefulSet === undefined ? [] : jobDeletions(facts)
     const isGivenUp = spec === undefined && isBlank
+    // A finished Job would keep its volume from ever being deleted. Without a record, the Jobs may
+    // not be observed again, so they go before the StatefulSet comes.
+    const actions = statefulSet !== undefined || isGivenUp ? jobDeletions(facts) : []
     return {
       record: isGivenUp ? undefined : before && afterStart(facts, before),
       isPending: false,
