@@ -135,7 +135,15 @@ const SCENARIOS: readonly NamedScenario[] = [
         () => isOfSize(world, 3)() && incarnationOf(world, 'demo-1') === 2,
       )
       expect(world.nowMs - removedAtMs).toBeGreaterThan(20_000)
-      expect(world.kubernetes.hostOf(world.kubernetes.claims()[1])).toBe('host-3')
+      const hosts = world.kubernetes.claims().map((claim) => world.kubernetes.hostOf(claim))
+      if (hosts[1] !== 'host-3') {
+        // The scheduler considers a member's node free while that member has no pod.
+        const neighbour = hosts.findIndex((host, ordinal) => ordinal !== 1 && host === hosts[1])
+        expect(world.trace.join('\n')).toContain(`demo-${neighbour} is lost`)
+        await world.until('the shared node is reported', () =>
+          (world.status.notices ?? []).some(({ reason }) => reason === 'PoorPlacement'),
+        )
+      }
       world.invariants.checkSize()
     },
     45,
