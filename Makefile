@@ -171,7 +171,7 @@ list-nightly: ## name the parts of test-nightly, each a target
 # Each part must end within an hour on two cores, so long subjects have several.
 FAULTS_PARTS := $(addprefix nightly-faults-,outages load data members)
 LATENCY_PARTS := $(addprefix nightly-latency-,library server operator core)
-CRASH_PARTS := $(addprefix nightly-crash-points-,reads security peer-tls operations)
+CRASH_PARTS := $(addprefix nightly-crash-points-,reads security peer-tls volumes operations)
 SEEDS_PARTS := $(addprefix nightly-seeds-,core discovery)
 VERIFY_PARTS := $(addprefix nightly-verify-,1 2)
 KIND_PARTS := $(addprefix nightly-kind-,lifecycle data applications clients users operator nodes)

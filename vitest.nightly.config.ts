@@ -41,6 +41,7 @@ const STORED_DATA = [
 const CRASHES_IN_READS = ['test/operator/crash/{edits,read-faults}.test.ts']
 const CRASHES_IN_SECURITY = ['test/operator/crash/{auth,certificates,users}.test.ts']
 const CRASHES_IN_PEER_TLS = ['test/operator/crash/peer-tls.test.ts']
+const CRASHES_IN_VOLUMES = ['test/operator/crash/{day-two,nodes}.test.ts']
 const H2SPEC = ['test/system/h2spec/*.test.ts']
 const HOSTS = ['test/system/package/*.nightly.test.ts']
 const GUIDES = ['test/e2e/guides/*.test.ts']
@@ -83,10 +84,16 @@ export default defineConfig({
       project('crash-points-reads', { ...simulated, include: CRASHES_IN_READS }),
       project('crash-points-security', { ...simulated, include: CRASHES_IN_SECURITY }),
       project('crash-points-peer-tls', { ...simulated, include: CRASHES_IN_PEER_TLS }),
+      project('crash-points-volumes', { ...simulated, include: CRASHES_IN_VOLUMES }),
       project('crash-points-operations', {
         ...simulated,
         include: CRASH_POINTS,
-        exclude: [...CRASHES_IN_READS, ...CRASHES_IN_SECURITY, ...CRASHES_IN_PEER_TLS],
+        exclude: [
+          CRASHES_IN_READS,
+          CRASHES_IN_SECURITY,
+          CRASHES_IN_PEER_TLS,
+          CRASHES_IN_VOLUMES,
+        ].flat(),
       }),
       project('mutants', { env, include: MUTANTS }),
       project('clients', { ...timed, include: CLIENTS }),
