@@ -20,6 +20,7 @@ const VOLUMES = 'v1/persistentvolumes'
 const KUBELET = 'sim/kubelet'
 /** The finalizer with which Kubernetes protects a claim that a pod uses. */
 const PROTECTION = 'kubernetes.io/pvc-protection'
+const RELEASE_MS = 20_000
 const NO_NODE = { phase: 'Pending', conditions: [{ type: 'PodScheduled', status: 'False' }] }
 
 interface StatefulSetSpec {
@@ -215,15 +216,22 @@ export class SimKubernetes {
   }
 
   /**
-   * Binds claims, and releases a deleted claim only once no pod uses it. As in Kubernetes, a pod
-   * that is not scheduled uses none. In a simulation without nodes, every pod counts as scheduled.
+   * As in Kubernetes, a pod that is not scheduled cannot hold a deleted claim. The release is late,
+   * so that an undisturbed operator always deletes that pod first, and its changes can be compared.
    */
+  #isReleased({ metadata: { name, deletionTimestamp } }: StoredObject): boolean {
+    if (deletionTimestamp === undefined) return false
+    const pod = this.pods().find(({ metadata }) => `data-${metadata.name}` === name)
+    if (pod === undefined) return true
+    const waitedMs = this.#store.now().getTime() - Date.parse(deletionTimestamp)
+    return this.nodes.isUsed && nodeOf(pod) === undefined && waitedMs >= RELEASE_MS
+  }
+
+  /** Binds claims, and releases a deleted claim once no pod holds it. */
   #syncClaims(): void {
-    const scheduled = this.pods().filter((pod) => !this.nodes.isUsed || nodeOf(pod) !== undefined)
-    const used = new Set(scheduled.map((pod) => `data-${pod.metadata.name}`))
     for (const claim of this.claims()) {
       const target = this.#target(CLAIMS, claim.metadata.name)
-      if (claim.metadata.deletionTimestamp !== undefined && !used.has(claim.metadata.name)) {
+      if (this.#isReleased(claim)) {
         this.#store.patch(target, { metadata: { finalizers: null } })
       } else if (
         ((claim['status'] as { phase?: string } | undefined)?.phase ?? 'Pending') === 'Pending'
