@@ -50,7 +50,7 @@ function schemaOf(definition: Json, part: 'spec' | 'status'): Schema {
 }
 
 /** The number of specs that are generated from the earlier schema. */
-const RANDOM_SPECS = IS_NIGHTLY ? 40 : 10
+const RANDOM_SPECS = IS_NIGHTLY ? 40 : 3
 
 /**
  * Adds a mark that distinguishes this definition from earlier ones once the server publishes it.

@@ -205,7 +205,7 @@ describe.runIf(CAN_RUN)('clusters outlive', { timeout: TEST_MS }, () => {
     expect(await survivors()).toEqual(before)
   })
 
-  test('a CRD that was removed by force while no operator ran', async () => {
+  test('a CRD that was removed by force while no operator ran [nightly]', async () => {
     await operator.end()
     await kubectl(`delete crd ${CRD} --wait=false`)
     await until('both are marked', async () => {
@@ -233,7 +233,7 @@ describe.runIf(CAN_RUN)('clusters outlive', { timeout: TEST_MS }, () => {
     expect(await survivors()).toEqual(before)
   })
 
-  test('their CRD under a running operator that may not read it, while other deletions finish', async () => {
+  test('their CRD under a running operator that may not read it, while other deletions finish [nightly]', async () => {
     const path = '/apis/rbac.authorization.k8s.io/v1/clusterroles/raftbase-operator'
     const role = await server.must('GET', path)
     const all = role['rules'] as readonly { readonly resources: readonly string[] }[]

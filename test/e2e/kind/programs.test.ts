@@ -1,6 +1,6 @@
 // The operator's acceptance test. Programs that were written for etcd write and watch through the
 // life of the production RaftCluster, and nobody restarts or reconfigures them: their pods cannot
-// restart. CI runs the first two tests, and the nightly tier all of them.
+// restart. CI runs their start and a rolling restart, and the nightly tier everything.
 
 import { X509Certificate } from 'node:crypto'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -139,7 +139,7 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server("etcd's programs on kind"))
       await expectNothingLost('the start', () => everyProgramWrites(STEP_MS_MAX))
     })
 
-    test('fail no call in the scheduled renewal of the CA and a rolling restart', async () => {
+    test.runIf(IS_NIGHTLY)('fail no call in the scheduled renewal of the CA', async () => {
       await expectNoFailedCall('the renewal of the CA', async () => {
         const first = await trustedByPrograms()
         // Time passes for the operator: the same CA is now past two thirds of its lifetime.
@@ -151,6 +151,9 @@ describe.runIf(RUN.cluster === 'kind' && hasS3Server("etcd's programs on kind"))
         await expect.poll(isRenewed, POLL).toBe(true)
         await store.says('TLSReady', 'Issued')
       })
+    })
+
+    test('fail no call in a rolling restart', async () => {
       await expectNoFailedCall('a rolling restart', () => store.restartMembers())
     })
 

@@ -174,7 +174,7 @@ test('exactly one nightly part runs each nightly file, scenario, marked title an
     (path) =>
       /^test\/e2e\/.*\.test\.ts$|\.nightly\.test\.ts$/.test(path) ||
       (/^test\/(?!system\/(package|verify)\/).*\.test\.ts$/.test(path) &&
-        /\[nightly\]'|IS_NIGHTLY|AtMostNightly/.test(codeOf([path]))),
+        /\[nightly\]['"]|IS_NIGHTLY|AtMostNightly/.test(codeOf([path]))),
   )
   expect(wanted).toContain('test/operator/plugin/plugin.process.test.ts')
   expect(wanted.filter((path) => selected.filter((one) => one === path).length !== 1)).toEqual([])

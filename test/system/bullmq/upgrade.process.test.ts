@@ -6,16 +6,18 @@ import { expect, onTestFinished, test } from 'vitest'
 import * as current from '../../../member/src/sdk/adapters/bullmq/bullmq.ts'
 import { startTestCluster } from '../../../member/src/sdk/testing/testing.ts'
 import { eventually } from '../../support/eventually.ts'
+import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { checkOutRelease } from '../../support/released.ts'
 
 const OPTIONS = { connection: {} }
+const VERSIONS = ['0.5.0', '0.6.0', '0.7.0'] as const
 
 function own<T extends { close(): Promise<void> }>(object: T): T {
   onTestFinished(() => object.close())
   return object
 }
 
-test.for(['0.5.0', '0.6.0', '0.7.0'] as const)(
+test.for(IS_NIGHTLY ? VERSIONS : VERSIONS.slice(-1))(
   'programs of %s and of today complete each job of one queue once',
   async (version, { skip }) => {
     const release = (await checkOutRelease(version)) ?? skip()

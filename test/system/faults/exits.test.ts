@@ -111,7 +111,7 @@ async function fallBehind(run: FaultRun, member: MemberProcess): Promise<void> {
   )
 }
 
-test('a member that exits during a snapshot transfer catches up later (F5, F34, F39)', async () => {
+test('a member that exits during a snapshot transfer catches up later (F5, F34, F39) [nightly]', async () => {
   const load = { workers: 3, keys: 2, valueBytes: 60_000, timeoutMs: 5000, probeEveryMs: 50 }
   await FaultRun.scenario('F5 snapshot', { ...BUSY, load, rate: 10 }, async (run) => {
     for (const name of chosen([...BEHIND, ...HELPING])) {

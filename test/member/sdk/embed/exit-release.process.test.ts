@@ -119,7 +119,7 @@ test('a guest that exits and a client that crashes release, and without a cluste
 })
 
 test.runIf(process.platform === 'linux')(
-  'with discovery, the only voter takes over from its killed run, and releases before it stops',
+  'with discovery, the only voter takes over from its killed run, and releases before it stops [nightly]',
   async () => {
     const host = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.${randomInt(1, 255)}`
     const { dataDir } = await alone()

@@ -157,7 +157,7 @@ test('a new client whose rules differ stops and says so, while the older one con
   expect(JSON.parse(await readFile(terminationLog, 'utf8')).code).toBe('MACHINE_DIVERGED')
 })
 
-test('a client takes a new user, password, certificate and CA without a failed request', async () => {
+test('a client takes a new user, password, certificate and CA without a failed request [nightly]', async () => {
   const { voters, clients, endpoint, start } = await scene(1, 1)
   const [member, pod] = [voters.member('n1'), clients.member('n1')]
   const secure = `https://127.0.0.1:${(await freePorts(1))[0]}`

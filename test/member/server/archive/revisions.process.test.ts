@@ -149,7 +149,7 @@ test('tokens rise through restores and recoveries, with 14 digits until 0.7.0 re
   expect(tokens).toEqual([...new Set(tokens)].toSorted((a, b) => a - b))
 })
 
-test("a program's restore follows RAFTBASE_REVISION_CLOCK, and then the archive", async () => {
+test("a program's restore follows RAFTBASE_REVISION_CLOCK, and then the archive [nightly]", async () => {
   onTestFinished(() => void vi.unstubAllEnvs())
   const archive = temporaryFolder()
   const tokenWith = async (clock: string) => {

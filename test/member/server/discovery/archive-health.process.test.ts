@@ -109,7 +109,7 @@ test('a replaced store with discovery fails its probe, names the cause, and stop
   expect(instance!.stderr).toContain('archive hand-over')
 })
 
-test('a replaced lone store fails its probe, and stays closed when a worker takes over', async () => {
+test('a replaced lone store fails its probe, and stays closed when a worker takes over [nightly]', async () => {
   const platform = new Platform()
   const old = await replacedStore(platform, LONE)
   const repair = breakArchive(platform)

@@ -100,26 +100,29 @@ test('a lone instance completes its encrypted archive however it ends, and can t
   expect(platform.output).not.toContain('before the archive is complete')
 })
 
-test.runIf(IS_LINUX)('a directory that hangs holds up no write and no way of ending', async () => {
-  const platform = new Platform()
-  const instances = await platform.start(
-    MANNERS.map((manner) => ({
-      manner,
-      environment: {
-        RAFTBASE_ARCHIVE: `./${manner}`,
-        RAFTBASE_DISCOVER: '',
-        RAFTBASE_DISK: 'kept',
-      },
-    })),
-  )
-  instances.forEach(hangArchive)
-  await platform.progress()
-  await platform.stop(instances)
-  for (const { stderr } of instances) expect(stderr).toContain('RAFTBASE_ARCHIVE_INCOMPLETE')
-})
+test.runIf(IS_LINUX)(
+  'a directory that hangs holds up no write and no way of ending [nightly]',
+  async () => {
+    const platform = new Platform()
+    const instances = await platform.start(
+      MANNERS.map((manner) => ({
+        manner,
+        environment: {
+          RAFTBASE_ARCHIVE: `./${manner}`,
+          RAFTBASE_DISCOVER: '',
+          RAFTBASE_DISK: 'kept',
+        },
+      })),
+    )
+    instances.forEach(hangArchive)
+    await platform.progress()
+    await platform.stop(instances)
+    for (const { stderr } of instances) expect(stderr).toContain('RAFTBASE_ARCHIVE_INCOMPLETE')
+  },
+)
 
 test.runIf(IS_LINUX)(
-  'workers hand over beside a hung archive, and the last completes it',
+  'workers hand over beside a hung archive, and the last completes it [nightly]',
   async () => {
     const platform = new Platform()
     const environment = { RAFTBASE_ARCHIVE: './archive', RAFTBASE_DISCOVER: '' }
@@ -165,7 +168,7 @@ test.runIf(IS_LINUX)(
   },
 )
 
-test('an instance with data serves beside a bucket that never answers, and names it', async () => {
+test('an instance with data serves beside a bucket that never answers, and names it [nightly]', async () => {
   const bucket = createServer((socket) => socket.on('error', () => socket.destroy()).resume())
   await once(bucket.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void bucket.close())

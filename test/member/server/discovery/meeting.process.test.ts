@@ -22,7 +22,7 @@ async function loneSettings(dataDir: string) {
   return { dataDir, clientUrl, peerUrl, apiAddr }
 }
 
-test('a single instance of 0.4.0 grows to three, and another one does not open beside them', async () => {
+test('a single instance of 0.4.0 grows to three, and another one does not open beside them [nightly]', async () => {
   const release = await checkOutRelease('0.4.0')
   if (release === undefined) return
   onTestFinished(() => release.remove())

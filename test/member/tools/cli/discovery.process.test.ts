@@ -183,7 +183,7 @@ test.skipIf(!CHROMIUM)('the console admits only its own page, and outlasts its v
   expect(await served.stop('SIGINT')).toBe(0)
 })
 
-test('a seat moves to a third zone unnoticed, and status says what the cluster survives', async () => {
+test('a seat moves to a third zone unnoticed, and status says what the cluster survives [nightly]', async () => {
   const platform = new Platform()
   const startIn = (...zones: string[]) =>
     platform.start(zones.map((RAFTBASE_ZONE) => ({ environment: { RAFTBASE_ZONE } })))

@@ -55,7 +55,7 @@ test('with discovery, a recovery takes the archive unless it is unreadable or a 
   await platform.expectNothingLost()
 })
 
-test('for members without discovery, it names the restore that keeps every archived write', async () => {
+test('for members without discovery, it names the restore that keeps every archived write [nightly]', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'raftbase-recover-'))
   const cluster = await ProcessCluster.create(3)
   onTestFinished(() => cluster.destroy().then(() => rmSync(directory, { recursive: true })))

@@ -144,7 +144,7 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     expect([await tryWrite(source), await tryWrite(target)]).toEqual([FENCED, ACCEPTED])
   })
 
-  test('the fence outlasts a restart, and old revisions are compacted in both directions', async () => {
+  test('the fence outlasts a restart, and old revisions are compacted in both directions [nightly]', async () => {
     const [source, target] = await startBoth(OTHER, 'raftbase')
     await fill(source, 200)
     await source.client.grant({ ID: 7n, TTL: 10n })
@@ -251,7 +251,7 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     }
   })
 
-  test('a move that is stopped after the switch still lets the users in', async () => {
+  test('a move that is stopped after the switch still lets the users in [nightly]', async () => {
     const { source, target } = await startWithUsers()
     const stop = new AbortController()
     const stopped = { signal: stop.signal, ...at('admitting', () => stop.abort()) }
@@ -260,7 +260,7 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     expect(outcome).toMatchObject({ users: 1, pausedMs: expect.any(Number) as unknown })
   })
 
-  test('of two moves into different clusters, only the first to fence switches', async () => {
+  test('of two moves into different clusters, only the first to fence switches [nightly]', async () => {
     const [source, target] = await startBoth(OTHER, 'raftbase')
     await fill(source, 200)
     const other = await startServer('raftbase')
@@ -273,7 +273,7 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     expect(await refusalOf(source.client.put({ key: 'late' }))).toBe(FENCED)
   })
 
-  test('a newer run lifts the fence of an older one, which then cannot switch', async () => {
+  test('a newer run lifts the fence of an older one, which then cannot switch [nightly]', async () => {
     const { source, target } = await startWithUsers()
     const older = await pausedAt('the source is fenced', source, target, ...MOVE)
     await (await rootOf(target)).ask('KV/Put', { key: 'early' })
@@ -286,7 +286,7 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     expect([await tryWrite(source), await tryWrite(target)]).toEqual([FENCED, ACCEPTED])
   })
 
-  test('a failed way back fences the old store again, and can be resumed', async () => {
+  test('a failed way back fences the old store again, and can be resumed [nightly]', async () => {
     const { source, target } = await startWithUsers()
     await move(source, target)
     const stop = new AbortController()
@@ -298,7 +298,7 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     expect([await tryWrite(source), await tryWrite(target)]).toEqual([ACCEPTED, FENCED])
   })
 
-  test('a way back that fails after it was killed fences the old store again', async () => {
+  test('a way back that fails after it was killed fences the old store again [nightly]', async () => {
     const { source, target } = await startWithUsers()
     await move(source, target)
     await (await pausedAt('copying the cluster', target, source, ...MOVE)).kill()
@@ -312,7 +312,7 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     expect(await root.ask('Auth/RoleList')).toMatchObject({ roles: ['shop'] })
   })
 
-  test('the way back revokes the leases that have ended since the move', async () => {
+  test('the way back revokes the leases that have ended since the move [nightly]', async () => {
     const [source, target] = await startBoth(OTHER, 'raftbase')
     for (const ID of [7n, 8n]) {
       await source.client.grant({ ID, TTL: 600n })
@@ -326,7 +326,7 @@ describe('raftbase migrate --move', { timeout: TEST_MS }, () => {
     await expectSwitched(target, source)
   })
 
-  test('a rerun waits for an absent target, and then says that the source is fenced', async () => {
+  test('a rerun waits for an absent target, and then says that the source is fenced [nightly]', async () => {
     const [source, target] = await startBoth(OTHER, 'raftbase')
     await (await pausedAt('the source is fenced', source, target, '--move')).kill()
     const absent = { url: `http://127.0.0.1:${(await freePorts(1))[0]}` }

@@ -108,7 +108,7 @@ test(
 )
 
 test.runIf(hasPrograms('a migration from etcd', 'etcd'))(
-  'etcd moves to raftbase and back under writes, kills and a compaction',
+  'etcd moves to raftbase and back under writes, kills and a compaction [nightly]',
   () => expectMoves(['etcd', 'raftbase', 'etcd']),
   2 * TEST_MS,
 )
