@@ -40,6 +40,22 @@ async function archiveIs(cluster: RaftCluster, reason: string, timeoutMs = STEP_
   })
 }
 
+/** The archiver is created once its cluster is ready, and replaced when auth is turned on. */
+async function archiverHasItsLogin(cluster: RaftCluster): Promise<void> {
+  await cluster.shows(
+    'users',
+    STEP_MS_MAX,
+    (seen) => condition(seen, 'AuthReady')?.status === 'True',
+  )
+  await cluster.becomesReady(STEP_MS_MAX)
+  const deployment = `deployment/${cluster.name}-archive`
+  await kubectl(['wait', '--for=create', deployment, IN])
+  await kubectl(['rollout', 'status', deployment, IN])
+  // kubectl exec could choose a pod that is ending.
+  const label = `raftbase.io/archiver=${cluster.name}`
+  await expect.poll(() => listObjects(NAMESPACE, 'pods', label), POLL).toHaveLength(1)
+}
+
 describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480_000 }, () => {
   beforeAll(async () => {
     const update = { minHealthySeconds: 1 }
@@ -83,16 +99,7 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
       tls: { client: { source: 'SelfManaged' } },
       auth: { enabled: true, rootCredentialsSecretRef: { name: 'root' } },
     })
-    await demo.shows(
-      'users',
-      STEP_MS_MAX,
-      (seen) => condition(seen, 'AuthReady')?.status === 'True',
-    )
-    await demo.becomesReady(STEP_MS_MAX)
-    await kubectl(['rollout', 'status', 'deployment/demo-archive', IN])
-    // kubectl exec could choose a pod that is ending.
-    const label = 'raftbase.io/archiver=demo'
-    await expect.poll(() => listObjects(NAMESPACE, 'pods', label), POLL).toHaveLength(1)
+    await archiverHasItsLogin(demo)
     await archiveIs(demo, 'Archiving')
   })
 
@@ -140,9 +147,7 @@ describe.runIf(hasS3Server('the archive on kind'))('the archive', { timeout: 480
     await earlier.delete(90_000)
     const source = `--from ${before?.url} --to latest --key-secret archive-key`
     await plugin.must(`restore earlier ${IN} ${source} --like demo --replicas 1 --wait=false`)
-    // The archiver is replaced when the restored cluster gets its ID and its login.
-    await earlier.becomesReady()
-    await kubectl(['rollout', 'status', 'deployment/earlier-archive', IN, '--timeout=60s'])
+    await archiverHasItsLogin(earlier)
     const after = (await archiveIs(earlier, 'Archiving')).status?.archive
     expect(after?.url).toBe(before?.url)
     expect(after?.timeline).not.toBe(before?.timeline)
