@@ -25,18 +25,18 @@ export const SHARING_SCENARIOS = [
   'peer-tls',
   'diverged',
   'etcd-snapshot',
-  'move-in',
   'plugin',
 ] as const
 
 /**
- * These scenarios disrupt nodes or the operator, or need a stable leader. They run one at a time,
- * in this order.
+ * These scenarios disrupt nodes or the operator, need a stable leader, or limit a pause. They run
+ * one at a time, in this order.
  */
 const SCENARIOS_ALONE = [
   'leader-pod-deleted',
   'certificates',
   'store',
+  'move-in',
   'client-scaling',
   'client-rollout',
   'client-status',
