@@ -174,7 +174,7 @@ LATENCY_PARTS := $(addprefix nightly-latency-,library server operator core)
 CRASH_PARTS := $(addprefix nightly-crash-points-,reads security peer-tls volumes operations)
 SEEDS_PARTS := $(addprefix nightly-seeds-,core discovery)
 VERIFY_PARTS := $(addprefix nightly-verify-,1 2)
-KIND_PARTS := $(addprefix nightly-kind-,lifecycle data applications clients users operator nodes)
+KIND_PARTS := $(addprefix nightly-kind-,lifecycle data applications chat clients users operator nodes)
 NIGHTLY_PROJECTS := $(FAULTS_PARTS) $(LATENCY_PARTS) $(CRASH_PARTS) \
   $(addprefix nightly-,failpoints mutants etcd clients node-http2 h2spec hosts guides release memory application soak)
 NIGHTLY := $(NIGHTLY_PROJECTS) $(SEEDS_PARTS) $(VERIFY_PARTS) \
@@ -255,7 +255,8 @@ nightly-containers:
 
 KIND_lifecycle := bootstrap day-two deletion diverged member-lost peer-tls platforms plugin upgrade certificates
 KIND_data := archive backups etcd-snapshot move-in rebuild restore store
-KIND_applications := application chat chat-deployment sidecar
+KIND_applications := application sidecar
+KIND_chat := chat chat-deployment
 KIND_clients := client-rollout client-scaling client-status
 KIND_users := programs users
 KIND_operator := operator-killed operator-reinstalled released
