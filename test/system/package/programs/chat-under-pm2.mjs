@@ -83,7 +83,8 @@ try {
     'pm2',
     ...'start chat/server.ts -i 3 --interpreter node --merge-logs --log chat.log'.split(' '),
     // On a busy machine, PM2's defaults stop a worker before the next listens, and kill it early.
-    ...'--listen-timeout 60000 --kill-timeout 5000'.split(' '),
+    // A request may wait 5 s for a takeover, so the kill timeout is that of docs/library/deploy/recipes.md.
+    ...'--listen-timeout 60000 --kill-timeout 60000'.split(' '),
   )
   await untilStarted(3)
   const reload = await underLoad(9, async () => {
