@@ -112,6 +112,7 @@ async function run(opened: Opened): Promise<void> {
       ...deps,
       testClock,
       skipsTransfer,
+      isTakeover: attempt.isTakeover,
       archive: archive && (() => opened.archive?.health),
     })
   const member = await startAfterPredecessor(start, waiting)

@@ -119,6 +119,8 @@ export async function startMember(
     readonly assignment?: Assignment
     /** They serve the metrics URLs in the member's place. */
     readonly probes?: InstanceProbes
+    /** True if the program's calls are already waiting for this start. */
+    readonly isTakeover?: boolean
   },
 ): Promise<RunningMember> {
   checkLimits()
@@ -138,6 +140,8 @@ export async function startMember(
       skipsTransfer: deps.skipsTransfer,
       assignment: deps.assignment,
       probes: deps.probes,
+      // An instance with discovery has another port for probes, so its API may never be called.
+      loadsRestLazily: deps.assignment !== undefined || deps.isTakeover === true,
       log,
       lifecycle,
       onFailure: failed.resolve,
@@ -164,6 +168,7 @@ interface OpenOptions {
   readonly skipsTransfer: (() => boolean) | undefined
   readonly assignment: Assignment | undefined
   readonly probes: InstanceProbes | undefined
+  readonly loadsRestLazily: boolean
   readonly log: Logger
   readonly lifecycle: Lifecycle
   readonly onFailure: (error: Error) => void
@@ -215,8 +220,7 @@ async function openAll(options: OpenOptions): Promise<FrontEnds> {
   })
   await lifecycle.start({
     name: 'rest',
-    // An instance with discovery has another port for probes, so its API may never be called.
-    open: () => openRest(opening, { isLazy: options.assignment !== undefined }),
+    open: () => openRest(opening, { isLazy: options.loadsRestLazily }),
     close: async (app) => app?.close(),
   })
   const { grpc, flow, clientPorts } = await openClients(opening, lifecycle)

@@ -25,10 +25,10 @@ async function open(settings: MemberOptions): Promise<EmbeddedMember> {
   return cluster as EmbeddedMember
 }
 
-function fork(settings: MemberOptions, ending = 'default') {
+function fork(settings: MemberOptions, ending = 'default', variables = {}) {
   primary.setupPrimary({ exec: join(import.meta.dirname, 'support/worker.ts'), execArgv: [] })
   const env = { LIBRARY: BUNDLED_LIBRARY, SETTINGS: JSON.stringify(settings), ENDING: ending }
-  const child = primary.fork(env).process
+  const child = primary.fork({ ...env, ...variables }).process
   const seen: Record<Report[0], Report[1][]> = { counted: [], watched: [], heard: [], failed: [] }
   child.on('message', ([kind, value]: Report) => seen[kind].push(value))
   const exited = once(child, 'exit')
@@ -89,6 +89,20 @@ test("locks, watches and subscriptions go on when the member's worker is killed"
   expectNothingLost([host, ...guests])
 })
 
+test('a takeover does not wait for the REST API [nightly]', async () => {
+  const settings = await loneSettings()
+  const host = fork(settings)
+  await host.progress()
+  // This worker could not load the API, which compiles its routes.
+  const guest = fork(settings, 'default', {
+    NODE_OPTIONS: '--disallow-code-generation-from-strings',
+  })
+  await guest.progress()
+  await host.stop('SIGINT')
+  await guest.progress()
+  expect(guest.failed).toEqual([])
+})
+
 test("calls time out and close returns while the member's worker is frozen", async () => {
   const settings = await loneSettings()
   const host = fork(settings)
@@ -118,6 +132,8 @@ test('handles in one process outlive each other, and install no signal handler',
   expect(await third.kv.increment('count')).toMatchObject({ value: 2 })
   expect((await third.kv.get('late')).value).toBeUndefined()
   expect(await third.instances()).toHaveLength(1)
+  const status = await fetch(`http://${settings.apiAddr}/v1/status`)
+  expect(await status.json()).toMatchObject({ role: 'leader' })
 })
 
 test('neither the same ports, a copied directory nor another name shares a member [nightly]', async () => {
