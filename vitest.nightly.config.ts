@@ -40,7 +40,7 @@ const STORED_DATA = [
 ]
 const CRASHES_IN_READS = ['test/operator/crash/{edits,read-faults}.test.ts']
 const CRASHES_IN_SECURITY = ['test/operator/crash/{auth,certificates,users}.test.ts']
-const CRASHES_IN_PEER_TLS = ['test/operator/crash/peer-tls.test.ts']
+const CRASHES_IN_PEER_TLS = ['test/operator/crash/peer-tls*.test.ts']
 const CRASHES_IN_VOLUMES = ['test/operator/crash/{day-two,nodes}.test.ts']
 const H2SPEC = ['test/system/h2spec/*.test.ts']
 const HOSTS = ['test/system/package/*.nightly.test.ts']
