@@ -171,7 +171,14 @@ export async function openRest(
     app = await loadRestApp(options, meters)
     return app.server
   }
-  const http = isLazy ? { http: createServer(), loadHttp } : { http: await loadHttp() }
+  // Without a remedy, a program that has no logger would not hear of the failure.
+  const loadOrWarn = (): Promise<Server> =>
+    loadHttp().catch((err: unknown) => {
+      const cure = 'correct the cause, and restart the program if its package has been replaced'
+      log.warn({ err, cure }, 'the REST API could not be loaded')
+      throw err
+    })
+  const http = isLazy ? { http: createServer(), loadHttp: loadOrWarn } : { http: await loadHttp() }
   try {
     const service = { ...http, tls: security.secureFront(), connections }
     const listener = await listening(service, config.apiListen, { field: 'api-addr', log })

@@ -29,7 +29,13 @@ function fork(settings: MemberOptions, ending = 'default', variables = {}) {
   primary.setupPrimary({ exec: join(import.meta.dirname, 'support/worker.ts'), execArgv: [] })
   const env = { LIBRARY: BUNDLED_LIBRARY, SETTINGS: JSON.stringify(settings), ENDING: ending }
   const child = primary.fork({ ...env, ...variables }).process
-  const seen: Record<Report[0], Report[1][]> = { counted: [], watched: [], heard: [], failed: [] }
+  const seen: Record<Report[0], Report[1][]> = {
+    counted: [],
+    watched: [],
+    heard: [],
+    failed: [],
+    warned: [],
+  }
   child.on('message', ([kind, value]: Report) => seen[kind].push(value))
   const exited = once(child, 'exit')
   const stop = (signal: NodeJS.Signals): Promise<unknown[]> => {
@@ -89,7 +95,7 @@ test("locks, watches and subscriptions go on when the member's worker is killed"
   expectNothingLost([host, ...guests])
 })
 
-test('a takeover does not wait for the REST API [nightly]', async () => {
+test('a takeover does not wait for the REST API, and warns if it cannot load it [nightly]', async () => {
   const settings = await loneSettings()
   const host = fork(settings)
   await host.progress()
@@ -99,6 +105,11 @@ test('a takeover does not wait for the REST API [nightly]', async () => {
   })
   await guest.progress()
   await host.stop('SIGINT')
+  await guest.progress()
+  await expect(fetch(`http://${settings.apiAddr}/v1/status`)).rejects.toThrow('fetch failed')
+  await expect
+    .poll(() => guest.warned.join('\n'))
+    .toMatch(/REST API could not be loaded .*--disallow-code/)
   await guest.progress()
   expect(guest.failed).toEqual([])
 })

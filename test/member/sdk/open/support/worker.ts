@@ -3,7 +3,10 @@
 
 import type * as Library from '../../../../../member/src/sdk/index.ts'
 
-export type Report = readonly ['counted' | 'watched' | 'heard' | 'failed', number | string]
+export type Report = readonly [
+  'counted' | 'watched' | 'heard' | 'failed' | 'warned',
+  number | string,
+]
 
 const { LIBRARY = '', SETTINGS = '', ENDING } = process.env
 const { openCluster } = (await import(LIBRARY)) as typeof Library
@@ -12,6 +15,7 @@ const stopping = new AbortController()
 const report = (...message: Report): void => void process.send!(message)
 const failed = (error: { code: string }): void => report('failed', error.code)
 
+process.on('warning', ({ message }) => report('warned', message))
 if (ENDING === 'close') process.once('SIGINT', () => stopping.abort())
 if (ENDING === 'exit') process.once('SIGINT', () => setTimeout(() => process.exit(3), 50))
 
