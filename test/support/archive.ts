@@ -30,6 +30,8 @@ interface TimelineStatus {
 
 export class TestArchive {
   readonly location: string
+  /** The version that runs the commands and archivers that start from now on. */
+  program = BUNDLED_MEMBER
   readonly #flags: readonly string[]
 
   /** `flags` are passed to every command. */
@@ -39,7 +41,7 @@ export class TestArchive {
   }
 
   command(name: string, flags: readonly string[] = [], env: Strings = {}): Promise<CommandResult> {
-    const args = [BUNDLED_MEMBER, 'archive', name, this.location, ...this.#flags, ...flags]
+    const args = [this.program, 'archive', name, this.location, ...this.#flags, ...flags]
     const options = { timeoutMs: 2 * DEADLINE_MS, env: { ...CREDENTIALS, ...env } }
     return runCommand(process.execPath, args, options)
   }
@@ -58,7 +60,7 @@ export class TestArchive {
   async follow(cluster: ProcessCluster, flags: readonly string[] = []): Promise<ArchiverProcess> {
     const [port] = await freePorts(1)
     const args = [this.location, endpointsOf(cluster), ...this.#flags, ...flags]
-    const archiver = new ArchiverProcess(`127.0.0.1:${port}`, args)
+    const archiver = new ArchiverProcess(`127.0.0.1:${port}`, args, this.program)
     onTestFinished(async () => {
       await archiver.kill()
     })
@@ -99,9 +101,9 @@ export class ArchiverProcess {
   readonly #args: readonly string[]
   #process: TestProcess
 
-  constructor(address: string, args: readonly string[]) {
+  constructor(address: string, args: readonly string[], program = BUNDLED_MEMBER) {
     this.address = address
-    this.#args = [BUNDLED_MEMBER, 'archive', ...args, `--status-addr=${address}`]
+    this.#args = [program, 'archive', ...args, `--status-addr=${address}`]
     this.#process = this.#spawn()
   }
 

@@ -10,7 +10,8 @@ import { compareVersions } from '../../../lib/compare-versions.ts'
 import { connect, type ConnectedCluster, type Entry } from '../../../member/src/sdk/index.ts'
 import { VERSION } from '../../../member/src/version.ts'
 import { EtcdClient, refusalOf } from '../etcd-api/support/etcd-client.ts'
-import { endpointsOf, hashOf, TestArchive } from '../../support/archive.ts'
+import { endpointsOf, hashOf, revisionOf, TestArchive } from '../../support/archive.ts'
+import { BUNDLED_MEMBER } from '../../support/bundled-member.ts'
 import { runCommand } from '../../support/command.ts'
 import { IS_NIGHTLY } from '../../support/nightly.ts'
 import { type MemberProcess, ProcessCluster } from '../../support/process-cluster.ts'
@@ -201,6 +202,47 @@ test.for(VERSIONS)('%s is upgraded under writes, and then archived', async (vers
       expect(output).not.toMatch(
         /AWAITING_REPLACEMENT|WAL_CORRUPT|another disk|different data directory/,
       )
+    }
+  })
+  await rm(directory, { recursive: true, force: true })
+})
+
+test('an archived cluster and its archiver upgrade and roll back under writes [nightly]', async ({
+  skip,
+}) => {
+  const released =
+    (await checkOutRelease(RELEASED.at(-1)!)) ?? skip('the release is not in this clone')
+  onTestFinished(() => released.remove())
+  const { program } = released
+  const directory = await mkdtemp(join(tmpdir(), 'raftbase-upgrade-'))
+  const archive = new TestArchive(join(directory, 'archive'))
+  await FaultRun.scenario('F55 with an archiver', { members: 3, program }, async (run) => {
+    const n1 = run.members[0]!
+    const startArchiver = async (version: string) => {
+      archive.program = version
+      const started = await archive.follow(run.cluster, ['--interval=50ms'])
+      await started.reaches(await revisionOf(n1))
+      return started
+    }
+    let archiver = await startArchiver(program)
+    // Each archiver follows members of the other version, and then continues the other's files.
+    for (const next of [BUNDLED_MEMBER, program]) {
+      for (const member of run.members) {
+        await switchVersion(run, member, { program: next, signal: 'SIGTERM' })
+      }
+      await archiver.reaches(await revisionOf(n1))
+      expect(await archiver.kill('SIGTERM')).toBe(0)
+      archiver = await startArchiver(next)
+    }
+    await run.load.stop()
+    const recent = await hashOf(n1)
+    await archiver.reaches(recent.revision)
+    await archiver.kill('SIGTERM')
+    for (const version of [program, BUNDLED_MEMBER]) {
+      archive.program = version
+      expect(await archive.timelines('verify')).toMatchObject([{ gaps: [] }])
+      const restored = await archive.restore(1, [`--to=${recent.revision}`])
+      expect(await hashOf(restored.member('n1'))).toEqual(recent)
     }
   })
   await rm(directory, { recursive: true, force: true })

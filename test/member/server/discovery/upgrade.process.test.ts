@@ -44,18 +44,22 @@ test.for(['0.5.0', '0.6.0', '0.7.0'] as const)(
   },
 )
 
-test("0.6.0 and today's version restore each other's archive [nightly]", {
-  timeout: 480_000,
-}, async ({ skip }) => {
-  const release = (await checkOutRelease('0.6.0')) ?? skip()
-  onTestFinished(() => release.remove())
-  const platform = new Platform()
-  const earlier = { ...CURRENT, library: release.library }
+test.for(['0.6.0', '0.7.0'] as const)(
+  "%s and today's version restore each other's archive [nightly]",
+  {
+    timeout: 480_000,
+  },
+  async (version, { skip }) => {
+    const release = (await checkOutRelease(version)) ?? skip()
+    onTestFinished(() => release.remove())
+    const platform = new Platform()
+    const earlier = { ...CURRENT, library: release.library }
 
-  await platform.start([earlier, earlier, earlier])
-  for (const options of [CURRENT, earlier, CURRENT]) {
-    await platform.voters()
-    await loseAllDisks(platform, options)
-  }
-  expect(platform.output.match(/It stopped in order/g)).toHaveLength(3)
-})
+    await platform.start([earlier, earlier, earlier])
+    for (const options of [CURRENT, earlier, CURRENT]) {
+      await platform.voters()
+      await loseAllDisks(platform, options)
+    }
+    expect(platform.output.match(/It stopped in order/g)).toHaveLength(3)
+  },
+)
