@@ -25,6 +25,7 @@ import { fence, SUBNETS } from './nodes.ts'
 import { applyCrd, installOperator, uninstallOperator } from './operator-release.ts'
 import { PREVIOUS, withPreviousSources } from './previous-release.ts'
 import { namespaceOf, RUN, type Scenario, SCENARIOS } from './run.ts'
+import { ensureVolumeSpace } from './volume-space.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..', '..')
 const KIND_CONFIG = JSON.stringify({
@@ -92,6 +93,7 @@ async function prepare(current: boolean, undo: Undo[]): Promise<void> {
   const previous = runsAtNight('released') ? Object.values(PREVIOUS.images) : []
   const images = [...members, ...operators, ...applications, ...chat, ...previous]
   await loadImages(images, await created)
+  if (!current) await ensureVolumeSpace({ needsDisk: IS_NIGHTLY || runsAtNight('node-lost') })
   await requireVersion(process.env['E2E_KUBERNETES'] ?? '')
   const namespaces = [RUN.operatorNamespace, ...SCENARIOS.map(namespaceOf)]
   if (current) undo.push(() => removeNamespaces(namespaces))
